@@ -1,6 +1,8 @@
 //! The klamm binary. It runs `klamm server`, `klamm dev` and the admin commands. Started under the name of one of
 //! Kafka's tools, such as `kafka-topics.sh`, it acts as that tool.
 
+#[cfg(test)]
+mod advice_tests;
 mod allocator;
 mod bucket_command;
 mod command;
@@ -64,6 +66,7 @@ enum Command {
 fn main() -> ExitCode {
     allocator::set_up(u64::MAX);
     static_resolver::set_up();
+    admin::advice::enable();
     if let Some(called) = kafka_tools::called(std::env::args_os()) {
         return called.run();
     }

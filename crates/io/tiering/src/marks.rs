@@ -55,7 +55,7 @@ impl Tier {
                 return self.report("level", None);
             }
             if image.level() < Level::BUCKET {
-                let reason = "the bucket isn't used before klamm cluster upgrade finish".to_owned();
+                let reason = "the bucket isn't used before `klamm cluster upgrade finish`".to_owned();
                 self.report("level", Some(reason));
                 // The publisher owns the sender, so this can't fail.
                 let _ = changes.changed().await;

@@ -6,6 +6,7 @@ use std::path::Path;
 use admin::output::note;
 use anyhow::{Context as _, Result, ensure};
 use processes::LocalCluster;
+use types::shell;
 
 /// The active controller's log line, which has the point's time.
 const RESTORING: &str = "restoring the cluster from the bucket";
@@ -42,9 +43,9 @@ pub(super) fn hints(directory: &Path, data: &Path, is_ephemeral: bool) -> String
         format!(" delete {},", data.display())
     };
     format!(
-        "  klamm bucket describe --override 'klamm.bucket.url=file://{}'\n\n\
+        "  klamm bucket describe --override {}\n\n\
          Try a restore: press Ctrl-C,{delete} and repeat this command. There is a restore point every 2 s, and one at the stop.",
-        absolute.display()
+        shell::word(&format!("klamm.bucket.url=file://{}", absolute.display()))
     )
 }
 

@@ -113,6 +113,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     if let Some(security) = &security {
         connection = security.secure(connection, ADMIN)?;
     }
+    admin::advice::refer_to(&connection);
     // The signal handler must exist before the nodes start. Otherwise an early Ctrl-C could leave nodes running.
     let stop = StopSignal::listen()?;
     if arguments.stop_with_stdin {
@@ -297,7 +298,7 @@ fn announce(
         if let Some(url) = registry {
             writeln!(out, "{}", secure_clients::registry(security, url))?;
         }
-        writeln!(out, "Try:\n{}", secure_clients::commands(security))?;
+        writeln!(out, "Try:\n{}", secure_clients::commands(security, first))?;
     } else {
         writeln!(out, "Try:")?;
         writeln!(out, "  klamm topic create orders --partitions 3 -b {first}")?;

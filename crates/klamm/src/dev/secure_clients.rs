@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use admin::local_security::{ADMIN, APP, LocalSecurity, MECHANISM};
+use types::shell;
 
 /// Client settings for Java, librdkafka, Python and Go that connect to `server` as the admin user.
 pub(super) fn settings(security: &LocalSecurity, server: &str) -> String {
@@ -46,19 +47,19 @@ pub(super) fn registry(security: &LocalSecurity, url: &str) -> String {
 }
 
 /// Example commands that show a denied operation, and then add the ACL that allows it.
-pub(super) fn commands(security: &LocalSecurity) -> String {
+pub(super) fn commands(security: &LocalSecurity, server: &str) -> String {
     let [admin, app] = [ADMIN, APP].map(|user| word(&security.client_properties(user)));
     format!(
         "  export KLAMM_COMMAND_CONFIG={admin}
-  klamm topic create orders --partitions 3
-  klamm acl check {APP} write --topic orders    # denied
-  klamm acl allow {APP} write --topic orders
-  echo hello | klamm produce orders --command-config {app}
-  klamm consume orders --from-beginning"
+  klamm topic create orders --partitions 3 -b {server}
+  klamm acl check {APP} write --topic orders -b {server}    # denied
+  klamm acl allow {APP} write --topic orders -b {server}
+  echo hello | klamm produce orders --command-config {app} -b {server}
+  klamm consume orders --from-beginning -b {server}"
     )
 }
 
-/// The path in quotes, so that a shell reads it as one word.
+/// The path as one word of a shell.
 fn word(path: &Path) -> String {
-    format!("'{}'", path.to_string_lossy().replace('\'', r"'\''"))
+    shell::word(&path.to_string_lossy())
 }

@@ -64,7 +64,7 @@ pub fn ends_before_stop(name: &TopicPartition) -> MirrorFinding {
     unchecked(
         format!("partition {name}"),
         "the source ends before the stop, so its offsets don't show later writes",
-        "read its last records there with `klamm consume`",
+        "read its last records there with `klamm consume -b SOURCE:PORT`",
     )
 }
 

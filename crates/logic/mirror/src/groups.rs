@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use metadata::proto::{MirrorFinding, MirrorPartition, MirrorSeverity};
-use types::{ErrorCode, Offset, TopicName, TopicPartition};
+use types::{ErrorCode, Offset, TopicName, TopicPartition, shell};
 
 use crate::Demand;
 use crate::finding::{Meaning, STOP_CONSUMERS, blocking, note, unchecked, waiting};
@@ -199,8 +199,9 @@ impl GroupGap {
                 subject,
                 format!("it also reads {topic} on the source, which this mirror doesn't copy"),
                 format!(
-                    "run `klamm mirror start {mirror} --topics {topic}`, which topics.include and topics.exclude must \
-                     allow. If it no longer needs that topic, delete those offsets on the source"
+                    "run `klamm mirror start {mirror} --topics {}`, which topics.include and topics.exclude must \
+                     allow. If it no longer needs that topic, delete those offsets on the source",
+                    shell::name(&topic.to_string().replace('.', r"\."))
                 ),
             ),
             Self::UnknownTopics => unchecked(

@@ -3,7 +3,7 @@
 use metadata::proto::MirrorFinding;
 use records::BatchError;
 use thiserror::Error;
-use types::{ErrorCode, Offset};
+use types::{ErrorCode, Offset, shell};
 
 use crate::finding::{blocking, waiting};
 
@@ -92,7 +92,7 @@ impl Problem {
         }
         let which = format!("{mirror} --topics '{}'", regex::escape(topic));
         let keep = format!("`klamm mirror stop {which} --force` keeps the records here");
-        let anew = format!("`klamm topic delete {topic}`");
+        let anew = format!("`klamm topic delete {}`", shell::name(topic));
         let hint = match self {
             Self::Refused(_) => "give the mirror's user Read on the topic, on the source".to_owned(),
             Self::Deleted => format!("{keep}, and {anew} deletes them"),

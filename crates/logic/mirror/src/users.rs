@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::proto::MirrorFinding;
 use metadata::{MetadataImage, QuotaEntity, QuotaMap};
+use types::shell;
 
 use crate::finding::note;
 
@@ -20,7 +21,7 @@ pub fn missing_users(image: &MetadataImage, source: &[String]) -> Vec<MirrorFind
             "it has a SCRAM password on the source, and none here",
             format!(
                 "passwords can't be copied: run `klamm user create {}`",
-                shell_word(user)
+                shell::name(user)
             ),
         )
     });
@@ -75,10 +76,10 @@ fn differing_quota(entity: &QuotaEntity, source: &QuotaMap, own: Option<&QuotaMa
     let limits = Vec::from_iter(differing.map(|(key, value)| format!("{key}={}", value.get()))).join(",");
     let (mut subject, mut command) = (
         "quota of".to_owned(),
-        format!("kafka-configs --alter --add-config {}", shell_word(&limits)),
+        format!("klamm kafka-configs --alter --add-config {}", shell::name(&limits)),
     );
     for (kind, name) in entity.parts() {
-        let which = name.map_or_else(|| "default".to_owned(), |name| format!("name {}", shell_word(name)));
+        let which = name.map_or_else(|| "default".to_owned(), |name| format!("name {}", shell::name(name)));
         subject += &format!(" {kind} {}", name.unwrap_or("<default>"));
         command += &format!(" --entity-type {}s --entity-{which}", kind.trim_end_matches("-id"));
     }
@@ -89,18 +90,6 @@ fn differing_quota(entity: &QuotaEntity, source: &QuotaMap, own: Option<&QuotaMa
             format!("`{command}` sets it here"),
         )
     })
-}
-
-/// Quotes a text of the source, because the operator may paste it into a shell.
-fn shell_word(text: &str) -> String {
-    if !text.is_empty()
-        && text
-            .chars()
-            .all(|letter| letter.is_ascii_alphanumeric() || "._-=,@".contains(letter))
-    {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]
@@ -132,7 +121,7 @@ mod tests {
         assert_eq!(differing_quota(&entity, &limits(9.0), Some(&limits(9.0))), None);
         assert_eq!(
             differing_quota(&entity, &limits(9.0), Some(&limits(1.0))).unwrap().hint,
-            "`kafka-configs --alter --add-config producer_byte_rate=9 --entity-type users --entity-name app \
+            "`klamm kafka-configs --alter --add-config producer_byte_rate=9 --entity-type users --entity-name app \
              --entity-type clients --entity-default` sets it here"
         );
     }

@@ -9,6 +9,7 @@ mod clock;
 mod error_code;
 mod ids;
 mod offsets;
+pub mod shell;
 mod topic;
 mod transaction;
 

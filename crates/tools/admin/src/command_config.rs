@@ -8,6 +8,7 @@ use config::Properties;
 use config::security::ClientSecurity;
 
 use crate::client_properties::{Machine, read_client_properties};
+use crate::command_line::ANY_FILE;
 use crate::explain::explain;
 use crate::output::note;
 use crate::schemas::is_registry_key;
@@ -23,8 +24,10 @@ pub(crate) struct CommandConfig {
     pub(crate) security: Box<ClientSecurity>,
     pub(crate) bootstrap: Option<String>,
     pub(crate) properties: Properties,
-    /// The value of `--command-config`.
+    /// The value of `--command-config` for printed commands.
     pub(crate) file: Option<Box<str>>,
+    /// Whether an option has named the registry, so that the file or profile doesn't lead to it.
+    pub(crate) has_registry_option: bool,
 }
 
 /// Reads the properties from `file`, or else from the file in `KLAMM_COMMAND_CONFIG`. Empty if neither is given.
@@ -39,6 +42,15 @@ pub fn read(file: Option<&Path>) -> Result<Properties> {
 /// Whether this client property is one of the connection settings that `CommandConfig` reads.
 pub fn reads(key: &str) -> bool {
     key == BOOTSTRAP_SERVERS || ClientSecurity::reads(key)
+}
+
+/// A name of the file that also works in another directory. A pipe, as from `<(…)`, can't be read again.
+fn lasting_name(file: &str) -> String {
+    match std::path::absolute(file) {
+        Ok(path) if path.is_file() && file != "/dev/stdin" => path.display().to_string(),
+        Ok(_) => ANY_FILE.to_owned(),
+        Err(_) => file.to_owned(),
+    }
 }
 
 impl CommandConfig {
@@ -56,13 +68,14 @@ impl CommandConfig {
                 .map(|servers| servers.trim().to_owned()),
             properties: properties.clone(),
             file: None,
+            has_registry_option: false,
         })
     }
 
     /// Reads the file that `--command-config` names in Klamm's own commands. An empty name means PLAINTEXT.
     pub(crate) fn parse(file: &str) -> Result<Self, String> {
         let named = |config| Self {
-            file: Some(file.into()),
+            file: Some(lasting_name(file).into()),
             ..config
         };
         if file.is_empty() {

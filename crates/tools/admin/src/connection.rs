@@ -17,11 +17,11 @@ use wire::protocol::Request;
 use super::bootstrap_servers::addresses;
 use super::broker_choice::leave_if_cut_off;
 use super::command_config::{self, CommandConfig};
+use super::command_line::{HasTarget, Target};
 use super::controllers::{USE_A_BROKER, call_error, find_active};
 use super::error_advice::CONNECT_ADVICE;
 use super::relay::{self, LibrdkafkaClient, OnRefusal};
-use super::schemas::{URL, registry_properties};
-use super::shell;
+use super::schemas::{Registry, URL, registry_properties};
 
 /// The bootstrap server to use if the user names none.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
@@ -50,6 +50,22 @@ pub struct Connection {
     /// Whether the command stays with a bootstrap server that is cut off from the active controller.
     pub(crate) is_pinned: bool,
     pub(crate) is_to_controllers: bool,
+}
+
+impl HasTarget for Connection {
+    fn target(&self) -> Target {
+        let config = self.command_config.as_ref();
+        let file = config.and_then(|it| it.file.as_deref());
+        let is_stored = file.or(self.profile.as_deref()).is_some() && !config.is_some_and(|it| it.has_registry_option);
+        Target {
+            servers: self.bootstrap(),
+            is_controller: self.is_to_controllers,
+            is_secured: !self.connector().is_plaintext(),
+            profile: self.profile.as_deref().map(str::to_owned),
+            file: file.map(str::to_owned),
+            registry: Registry::of(self).named_url().filter(|_| !is_stored),
+        }
+    }
 }
 
 impl Connection {
@@ -185,16 +201,6 @@ impl Connection {
             .or_else(|| self.command_config.as_ref()?.bootstrap.clone())
             .unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned());
         addresses(&servers).join(",")
-    }
-
-    /// The line of a `klamm` command for the same cluster and login. It depends on no variable or chosen profile.
-    pub fn command_line(&self, command: impl IntoIterator<Item = String>) -> String {
-        let mut words = vec!["klamm".to_owned()];
-        words.extend(command.into_iter().chain(["-b".to_owned(), self.bootstrap()]));
-        let file = self.command_config.as_ref().and_then(|config| config.file.as_deref());
-        words.extend(self.profile.iter().flat_map(|name| shell::option("--profile", name)));
-        words.extend(file.iter().flat_map(|file| shell::option("--command-config", file)));
-        shell::line(&words)
     }
 
     /// The time limit for one response.

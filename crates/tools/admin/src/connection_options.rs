@@ -13,8 +13,10 @@ use anyhow::{Context as _, Result};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
+use crate::advice;
 use crate::bootstrap_servers::share_an_address;
 use crate::command_config::{self, CommandConfig};
+use crate::command_line::ANY_FILE;
 use crate::connection::{BOOTSTRAP_VARIABLE, Connection};
 use crate::explain::explain;
 use crate::profiles::{self, Profiles, SERVERS};
@@ -43,6 +45,7 @@ impl ConnectionOptions {
     fn connection(self) -> Result<Connection, clap::Error> {
         let variable = var_os(BOOTSTRAP_VARIABLE).and_then(|text| text.into_string().ok());
         self.resolve(variable.as_deref(), Profiles::of_user)
+            .inspect(advice::refer_to)
             .map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, explain(&error)))
     }
 
@@ -103,23 +106,32 @@ impl Connection {
             .rfind(|(key, _)| key == SERVERS || key == "metadata.broker.list")
         {
             self.bootstrap_server = Some(servers.clone());
+            advice::refer_to(self);
         }
         let is_security = |key: &str| is_registry_key(key) || (key != SERVERS && command_config::reads(key));
         if !properties.iter().any(|(key, _)| is_security(key)) {
             return Ok(());
         }
-        let before = self.command_config.clone().unwrap_or_default();
+        let mut before = self.command_config.clone().unwrap_or_default();
         let mut merged = before.properties;
         if let Some((_, urls)) = properties.iter().rfind(|(key, _)| key == URL) {
             name_registry(&mut merged, urls).context(URL)?;
+            before.has_registry_option = true;
         }
         for (key, value) in properties.extract_if(.., |(key, _)| is_security(key)) {
+            if !is_registry_key(&key) {
+                // The value may be a secret, so printed commands can't repeat it.
+                before.file = Some(ANY_FILE.into());
+            }
             merged.set(key, value);
         }
         self.command_config = Some(CommandConfig {
             bootstrap: before.bootstrap,
+            file: before.file,
+            has_registry_option: before.has_registry_option,
             ..CommandConfig::of(&merged).context("-X")?
         });
+        advice::refer_to(self);
         Ok(())
     }
 }
@@ -183,7 +195,9 @@ impl FromArgMatches for BrokerOrController {
             ));
         }
         options.bootstrap_server = Some(controllers.clone());
-        Ok(Self(options.connection()?.via_controllers()))
+        let connection = options.connection()?.via_controllers();
+        advice::refer_to(&connection);
+        Ok(Self(connection))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -207,6 +221,7 @@ mod tests {
     use config::Properties;
 
     use super::*;
+    use crate::command_line::CommandLine;
 
     const LOGIN: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=a\nsasl.password=b";
 
@@ -265,7 +280,7 @@ mod tests {
 
     #[test]
     fn a_printed_command_names_the_profile_and_the_file_in_use() {
-        let line = |connection: Connection| connection.command_line(["top".to_owned()]);
+        let line = |connection: Connection| CommandLine::new(&connection, ["top"]).to_string();
         assert_eq!(
             line(resolved(Some(""), None, None).unwrap()),
             "klamm top -b prod:1 --profile prod"

@@ -5,6 +5,7 @@ use std::fmt;
 use anyhow::Error;
 use types::ErrorCode;
 
+use crate::command_line::Target;
 use crate::printable::printable;
 
 /// The advice that is added to the error message if no broker responds.
@@ -17,6 +18,7 @@ pub struct Refusal {
     what: String,
     code: i16,
     message: Option<String>,
+    is_from_source: bool,
 }
 
 impl Refusal {
@@ -40,10 +42,12 @@ impl fmt::Display for Refusal {
         } else {
             write!(f, "{}", error.name())?;
         }
-        if let Some(message) = &self.message {
-            write!(f, ": {message}")?;
+        let mut text = String::from_iter(self.message.iter().map(|message| format!(": {message}")));
+        text.extend(advice(error).map(|advice| format!("\n{advice}")));
+        if self.is_from_source {
+            text = Target::at("SOURCE:PORT").complete(&text);
         }
-        advice(error).map_or(Ok(()), |text| write!(f, "\n{text}"))
+        f.write_str(&text)
     }
 }
 
@@ -62,12 +66,21 @@ pub fn refusal(what: &str, code: i16, message: Option<&str>) -> Option<Error> {
         what: printable(what).into_owned(),
         code,
         message: message.filter(|text| !text.is_empty()).map(shown),
+        is_from_source: false,
     }))
 }
 
 /// Returns `Ok` for error code 0, and otherwise the error that [`refusal`] builds.
 pub fn accepted(what: &str, code: i16, message: Option<&str>) -> Result<(), Error> {
     refusal(what, code, message).map_or(Ok(()), Err)
+}
+
+/// Marks an error of a mirror's source, so that the commands in it don't get the caller's cluster.
+pub(crate) fn from_source(mut error: Error) -> Error {
+    if let Some(refusal) = error.downcast_mut::<Refusal>() {
+        refusal.is_from_source = true;
+    }
+    error
 }
 
 /// Whether the error is a [`refusal`] with this error code.

@@ -12,13 +12,14 @@
 //! * `clients`: librdkafka's producers and consumers. `share_consumer`: a member of a share group.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
 //! * `output`, `progress`, `explain`, `printable`: tables, JSON, notes and errors, with control characters escaped.
-//! * `shell`: command lines that the user can paste.
+//! * `command_line`, `advice`: command lines that the user can paste, alone and in messages.
 //! * `duration`, `point_in_time`, `size`, `pair`, `text_files`, `client_properties`: parsers for what users enter.
 //! * `program`, `stop_signal`, `file_limit`: the tool's own process, with its signals and limits.
 //!
 //! This crate talks to nodes only through Kafka's protocol and the registry's REST API.
 
 pub mod acls;
+pub mod advice;
 pub mod balance;
 mod bootstrap_servers;
 pub mod broker_choice;
@@ -29,6 +30,7 @@ pub mod cluster;
 pub mod cluster_choice;
 pub mod cluster_state;
 pub mod command_config;
+pub mod command_line;
 pub mod configs;
 pub mod connection;
 pub mod connection_options;
@@ -60,7 +62,6 @@ pub mod record_json;
 pub mod relay;
 pub mod schemas;
 pub mod share_consumer;
-pub mod shell;
 pub mod size;
 pub mod stop_signal;
 pub mod text_files;

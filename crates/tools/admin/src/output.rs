@@ -7,6 +7,7 @@ use clap::{Args, ValueEnum};
 use comfy_table::{ContentArrangement, Table, presets};
 use serde::Serialize;
 
+use crate::advice::completed;
 use crate::explain::explain;
 use crate::printable::{printable, printable_lines};
 
@@ -63,10 +64,11 @@ pub fn report_error(error: &anyhow::Error) {
     note(&format!("error: {}", explain(error)));
 }
 
-/// Writes a message to standard error. Control characters other than line feeds and tabs are escaped.
+/// Writes a message to standard error, with the cluster in its commands.
+/// Control characters other than line feeds and tabs are escaped.
 pub fn note(text: &str) {
     // A write error is ignored, because there is no other place to report it.
-    let _ = writeln!(io::stderr(), "{}", printable_lines(text));
+    let _ = writeln!(io::stderr(), "{}", printable_lines(&completed(text)));
 }
 
 /// A table with a header and no borders, so that `cut` and `grep` can process it. Each row is one line.

@@ -9,6 +9,8 @@
 
 use std::borrow::Cow;
 
+use types::shell::is_control;
+
 /// The text as part of one line, with all control characters escaped.
 pub fn printable(text: &str) -> Cow<'_, str> {
     escaped(text, is_control)
@@ -37,11 +39,6 @@ pub fn starts_binary(bytes: &[u8]) -> bool {
     let is_protobuf = matches!(sample, [b'\n', _, ..]) && !matches!(bytes.trim_ascii_start(), [b'{' | b'[' | b'<', ..]);
     let is_odd = |byte: &u8| byte.is_ascii_control() && !matches!(byte, b'\t' | b'\n' | b'\r' | 0x1b);
     is_protobuf || sample.iter().any(is_odd) || str::from_utf8(sample).is_err_and(|error| error.error_len().is_some())
-}
-
-/// Includes Unicode's line separators, and the characters that reverse the direction of the following text.
-fn is_control(letter: char) -> bool {
-    letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 fn escaped(text: &str, is_escaped: fn(char) -> bool) -> Cow<'_, str> {

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use config::Properties;
+use types::shell;
 
 use crate::client_properties::read_client_properties;
 use crate::command_config::CommandConfig;
@@ -98,7 +99,8 @@ impl Profiles {
         );
         if fs::metadata(&path).is_ok_and(|it| it.permissions().mode() & 0o077 != 0) {
             note(&format!(
-                "warning: other users have access to profile {name}: run `chmod 600 {file}`"
+                "warning: other users have access to profile {name}: run `chmod 600 {}`",
+                shell::word(&file.to_string())
             ));
         }
         Ok(properties)

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 
+use crate::advice::completed;
 use crate::printable::printable_lines;
 
 /// The time between two progress lines when standard error isn't a terminal.
@@ -72,7 +73,7 @@ impl Progress {
     /// Prints a message about the current step.
     pub fn say(&mut self, text: &str) {
         self.clear();
-        let text = printable_lines(text);
+        let text = completed(&printable_lines(text));
         // A write error is ignored, because there is no other place to report it.
         let _ = if self.line.is_hidden() {
             writeln!(io::stderr(), "{:>6.1} s  {text}", self.began.elapsed().as_secs_f64())

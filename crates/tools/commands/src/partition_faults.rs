@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use admin::brokers::Brokers;
+use admin::command_line::CommandLine;
 use admin::connection::Connection;
 use admin::error_advice::{Refusal, is_refused_with};
 use admin::partitions::describe_log_dirs;
@@ -133,8 +134,8 @@ pub(super) fn missing_partition(topic: &TopicDescription, partition: i32) -> Opt
 /// Formats the cause of a failed write, and suggests a command that shows more details.
 pub(super) fn explain_failed_write(connection: &Connection, faults: Result<Vec<String>>) -> String {
     let next = format!(
-        "`klamm cluster describe -b {}` shows the state of the cluster",
-        connection.bootstrap()
+        "`{}` shows the state of the cluster",
+        CommandLine::new(connection, ["cluster", "describe"])
     );
     match faults {
         Ok(faults) if faults.is_empty() => format!("\n{next}"),

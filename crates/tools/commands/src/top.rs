@@ -3,13 +3,14 @@
 use std::io::{IsTerminal as _, stdout};
 use std::time::Duration;
 
+use admin::advice::completed;
 use admin::brokers::Brokers;
+use admin::command_line::CommandLine;
 use admin::connection::Connection;
 use admin::explain::explain;
 use admin::mirrors::bytes_text;
 use admin::output::{Output, join_ids, table, write_bytes, write_line};
 use admin::printable::printable;
-use admin::shell;
 use admin::usage::{By, NO_USAGE, Order, UsageReport};
 use anyhow::{Context as _, Result};
 use clap::Args;
@@ -67,7 +68,11 @@ impl TopArgs {
         let mut latest = Ok(first);
         loop {
             write_bytes(CLEAR)?;
-            write_line(&latest.as_ref().map_or_else(explain, |shown| self.render(shown)))?;
+            write_line(
+                &latest
+                    .as_ref()
+                    .map_or_else(|error| completed(&explain(error)), |shown| self.render(shown)),
+            )?;
             tokio::time::sleep(REFRESH).await;
             if !latest.is_ok_and(|shown| shown.report.check.is_yes()) {
                 // A broker may have come or moved. If this fails, the next table names the cause.
@@ -90,12 +95,11 @@ impl TopArgs {
         }
         let advice = report.rows.first().and_then(|first| report.advice(first, self.sort));
         let quota_command = advice.as_ref().map(|advice| {
-            let options = advice
-                .options
-                .iter()
-                .flat_map(|(option, name)| shell::option(option, name));
-            let words = ["quota", "set", &advice.quota].map(str::to_owned);
-            self.connection.command_line(words.into_iter().chain(options))
+            let line = CommandLine::new(&self.connection, ["quota", "set"]).name(&advice.quota);
+            let options = advice.options.iter();
+            options
+                .fold(line, |line, (option, name)| line.option(option, name))
+                .to_string()
         });
         Ok(Shown {
             report,

@@ -31,7 +31,7 @@ pub(crate) fn change(visit: &Visit, title: &str, command: Option<&CommandLine>, 
         Err(Problem::Unreachable(_)) => "unknown",
         Err(Problem::Missing(_) | Problem::Failed(_)) => "failed",
     };
-    let command = command.filter(|it| !it.has_record()).map(ToString::to_string);
+    let command = command.filter(|it| !it.is("produce")).map(ToString::to_string);
     tracing::info!(
         user = cut(visit.viewer.user.as_deref().unwrap_or_default(), NAME_MAX),
         address = %visit.address,

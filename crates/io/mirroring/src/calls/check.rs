@@ -172,7 +172,7 @@ async fn after_failback(asked: &Asked<'_>, source: &Source, topics: BTreeSet<Str
         (Ok(followed), subject) if followed.contains(name) => note(
             subject,
             "the source follows this cluster now",
-            "`klamm mirror check` there shows what it lacks",
+            "`klamm mirror check -b SOURCE:PORT` shows what it lacks",
         ),
         (Ok(_), subject) => unchecked(
             subject,

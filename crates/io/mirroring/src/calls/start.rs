@@ -231,7 +231,7 @@ async fn refuse_circle(mirrors: &Mirrors, source: &Source, plan: &TopicPlan) -> 
         Some((topic, _)) => Err(Refusal::new(
             ErrorCode::InvalidRequest,
             format!(
-                "the source mirrors topic {} from this cluster: run `klamm mirror stop` there first",
+                "the source mirrors topic {} from this cluster: run `klamm mirror stop -b SOURCE:PORT` there first",
                 topic.name
             ),
         )),

@@ -8,7 +8,7 @@ use metadata::proto::{CopiedTopic, CopyTopics, Mirror, MirrorCut, MirrorFinding,
 use metadata::schemas::{OWNED_KEY, SCHEMAS_TOPIC, has_registry};
 use mirror::finding::{blocking, note, unchecked};
 use mirror::{Pattern, SourceMetadata, SourceTopic, Standing, config_changes, settle_schema_keys};
-use types::{ErrorCode, TopicName};
+use types::{ErrorCode, TopicName, shell};
 
 use super::schemas::{needs_schemas, store_need};
 use super::successors::{check_successors, followed_predecessor};
@@ -226,7 +226,10 @@ fn obstacle(mirror: &str, name: &str, topic: &SourceTopic, standing: &Standing, 
         Standing::Unrelated => blocking(
             subject,
             "another topic of this name exists here. A client may have created it",
-            format!("`klamm topic delete {name}` frees the name, and {EXCLUDE}"),
+            format!(
+                "`klamm topic delete {}` frees the name, and {EXCLUDE}",
+                shell::name(name)
+            ),
         ),
         Standing::OfMirror(other) => blocking(subject, format!("mirror {other} copies a topic of this name"), EXCLUDE),
         _ if topic.is_read_denied => refused(name, ErrorCode::TopicAuthorizationFailed),

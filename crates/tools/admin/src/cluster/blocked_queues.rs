@@ -10,7 +10,7 @@ use crate::mirrors::some_names;
 use crate::printable::printable;
 
 /// One problem for each group with a window that failing records have filled.
-pub(super) fn blocked_queues(nodes: &[NodeDescription], bootstrap: &str) -> Vec<Care> {
+pub(super) fn blocked_queues(nodes: &[NodeDescription]) -> Vec<Care> {
     let mut by_group: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     let findings = nodes.iter().flat_map(|node| &node.findings);
     for found in findings.filter(|found| found.kind() == FindingKind::QueueBlocked) {
@@ -25,8 +25,8 @@ pub(super) fn blocked_queues(nodes: &[NodeDescription], bootstrap: &str) -> Vec<
             some_names(&partitions)
         ),
         next: format!(
-            "`{}` names the records; fix the worker, let it reject them, or give the group a dead-letter topic",
-            crate::shell::line(&["klamm", "group", "describe", "-b", bootstrap, "--", group])
+            "`klamm group describe {}` names the records; fix the worker, let it reject them, or give the group a dead-letter topic",
+            types::shell::name(group)
         ),
     });
     problems.collect()

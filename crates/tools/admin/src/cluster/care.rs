@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use types::shell;
 
 use super::blocked_queues::blocked_queues;
 use super::bucket::care_for_bucket;
@@ -32,6 +33,7 @@ pub struct Care {
     /// What is wrong, for the operator.
     pub problem: String,
     /// What to do, with the command to type where there is one.
+    #[serde(serialize_with = "crate::advice::serialize")]
     pub next: String,
 }
 
@@ -111,10 +113,9 @@ pub enum CareKind {
     PartitionsUnderReplicated,
 }
 
-/// Returns all problems, the most urgent first. Suggested commands include the `bootstrap` address, so that the
-/// operator can run them unchanged.
-pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
-    let advisor = Advisor { cluster, bootstrap };
+/// Returns all problems, the most urgent first. Their commands get the cluster when they are shown.
+pub fn needs_care(cluster: &ClusterDescription) -> Vec<Care> {
+    let advisor = Advisor { cluster };
     let mut care = advisor.refusing_partitions();
     if matches!(cluster.quorum, QuorumState::Leaderless) {
         care.push(leaderless(&cluster.nodes));
@@ -122,18 +123,18 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     care.extend(care_for_paths(&cluster.nodes));
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.broker(node)));
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.failed_logins(node)));
-    care.extend(care_for_missing_parts(&cluster.nodes, bootstrap));
+    care.extend(care_for_missing_parts(&cluster.nodes));
     care.extend(advisor.shared_addresses());
     care.extend(cluster.nodes.iter().flat_map(|node| advisor.log_dirs(node)));
     for node in &cluster.nodes {
         care.extend(care_for_certificates(node));
-        care.extend(damaged_records(node.id, &node.findings, bootstrap));
-        care.extend(stuck_replicas(node.id, &node.findings, bootstrap));
+        care.extend(damaged_records(node.id, &node.findings));
+        care.extend(stuck_replicas(node.id, &node.findings));
     }
-    care.extend(blocked_queues(&cluster.nodes, bootstrap));
+    care.extend(blocked_queues(&cluster.nodes));
     care.extend(care_for_bucket(&cluster.nodes));
     care.extend(care_for_clocks(cluster.nodes.iter().flat_map(|node| &node.findings)));
-    care.extend(care_for_set_aside(cluster, bootstrap));
+    care.extend(care_for_set_aside(cluster));
     if let QuorumState::Led { voters, observers } = &cluster.quorum {
         care.extend(advisor.voters(voters));
         let even = advisor.even_voters(voters, observers);
@@ -141,21 +142,19 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     }
     care.extend(advisor.under_replicated());
     care.extend(advisor.stuck_drain());
-    care.extend(care_for_placement(cluster, bootstrap));
+    care.extend(care_for_placement(cluster));
     care
+}
+
+fn command(command: &str) -> String {
+    format!("`klamm {command}`")
 }
 
 struct Advisor<'a> {
     cluster: &'a ClusterDescription,
-    bootstrap: &'a str,
 }
 
 impl Advisor<'_> {
-    /// Formats `command` as a full `klamm` command line with the bootstrap address.
-    fn command(&self, command: &str) -> String {
-        format!("`klamm {command} -b {}`", self.bootstrap)
-    }
-
     fn refusing_partitions(&self) -> Vec<Care> {
         let PartitionHealth {
             offline, under_min_isr, ..
@@ -168,8 +167,8 @@ impl Advisor<'_> {
                 problem: format!("{} without a leader: writes and reads fail", named(offline)),
                 next: format!(
                     "{start}{} shows their replicas; if the missing ones are lost for good, {} elects another one and may lose records",
-                    self.command("topic describe --unavailable"),
-                    self.command("cluster elect --type unclean TOPIC/PARTITION")
+                    command("topic describe --unavailable"),
+                    command("cluster elect --type unclean TOPIC/PARTITION")
                 ),
             });
         }
@@ -211,7 +210,7 @@ impl Advisor<'_> {
             problem: format!("a drain can't move {stuck}"),
             next: format!(
                 "remove the cause, and the drain goes on by itself; or end it with {}",
-                self.command(&format!("cluster resume {}", stuck.broker))
+                command(&format!("cluster resume {}", stuck.broker))
             ),
         })
     }
@@ -220,7 +219,7 @@ impl Advisor<'_> {
         let start = self.start_lagging_nodes().unwrap_or_default();
         format!(
             "{start}{} shows which replicas are out of sync",
-            self.command("topic describe --under-replicated")
+            command("topic describe --under-replicated")
         )
     }
 
@@ -285,7 +284,7 @@ impl Advisor<'_> {
                 "the logs of these nodes have the cause; check the certificates and the JAAS password of node {}; \
                  if its SCRAM user was deleted, {} with the old password repairs it",
                 node.id,
-                self.command("user create NAME")
+                command("user create NAME")
             ),
         })
     }
@@ -298,12 +297,12 @@ impl Advisor<'_> {
             return replacement(id);
         }
         if self.cluster.balance.is_some() {
-            return self.command(&format!("cluster drain {id} --remove"));
+            return command(&format!("cluster drain {id} --remove"));
         }
         format!(
             "{}, then {}",
-            self.command(&format!("cluster drain {id}")),
-            self.command(&format!("kafka-cluster unregister --id {id}"))
+            command(&format!("cluster drain {id}")),
+            command(&format!("kafka-cluster unregister --id {id}"))
         )
     }
 
@@ -346,7 +345,10 @@ impl Advisor<'_> {
                     next: match &directory.largest_topic {
                         Some(topic) => format!(
                             "free disk space, or shorten the retention of {topic}, the largest topic there: {}",
-                            self.command(&format!("config alter topic {topic} --config retention.ms=MS"))
+                            command(&format!(
+                                "config alter topic {} --config retention.ms=MS",
+                                shell::name(topic)
+                            ))
                         ),
                         None => "free disk space".to_owned(),
                     },
@@ -369,7 +371,7 @@ impl Advisor<'_> {
                     next: format!(
                         "start node {id}; if it is gone for good, {}, or run {}",
                         replacement(id),
-                        self.command(&format!("quorum remove {id}"))
+                        command(&format!("quorum remove {id}"))
                     ),
                 });
             } else if !seen.caught_up {
@@ -379,7 +381,7 @@ impl Advisor<'_> {
                     problem: format!("voter {id} of the metadata quorum is behind{lag}: it can't replace the leader"),
                     next: format!(
                         "{} shows whether it catches up; if it doesn't, restart node {id}",
-                        self.command("quorum describe")
+                        command("quorum describe")
                     ),
                 });
             }
@@ -391,7 +393,7 @@ impl Advisor<'_> {
     fn without_vote(&self, voters: usize, observers: &[i32]) -> Option<Care> {
         let survived = |voters: usize| voters.saturating_sub(1) / 2;
         let (now, possible) = (survived(voters), survived(voters + observers.len()));
-        let additions = observers.iter().map(|id| self.command(&format!("quorum add {id}")));
+        let additions = observers.iter().map(|id| command(&format!("quorum add {id}")));
         (possible > now).then(|| Care {
             kind: CareKind::ControllersWithoutVote,
             problem: format!(
@@ -426,11 +428,11 @@ impl Advisor<'_> {
             next: match observers.first() {
                 Some(observer) => format!(
                     "add node {observer}, which is an observer, as a voter: {}",
-                    self.command(&format!("quorum add {observer}"))
+                    command(&format!("quorum add {observer}"))
                 ),
                 None => format!(
                     "start one more controller, or remove one: {}",
-                    self.command(&format!("quorum remove {}", spare.node))
+                    command(&format!("quorum remove {}", spare.node))
                 ),
             },
         })

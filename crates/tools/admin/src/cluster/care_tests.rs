@@ -43,12 +43,12 @@ fn voter(node: i32, heard: Option<i64>, caught_up: Option<i64>) -> QuorumReplica
 }
 
 fn kinds(cluster: &ClusterDescription) -> Vec<CareKind> {
-    needs_care(cluster, "h1:9092").iter().map(|care| care.kind).collect()
+    needs_care(cluster).iter().map(|care| care.kind).collect()
 }
 
 /// Asserts that the cluster has exactly one problem, and returns that problem.
 fn only(cluster: &ClusterDescription) -> Care {
-    let mut care = needs_care(cluster, "h1:9092");
+    let mut care = needs_care(cluster);
     assert_eq!(care.len(), 1, "{care:?}");
     care.remove(0)
 }
@@ -67,13 +67,14 @@ fn partitions_under_min_isr_come_first_and_name_the_node_to_start() {
     cluster.partitions.under_min_isr = vec!["orders-0".to_owned()];
     cluster.partitions.under_replicated = vec!["orders-0".to_owned(), "orders-1".to_owned()];
     cluster.partitions.lagging_nodes = BTreeSet::from([3]);
-    let care = needs_care(&cluster, "h1:9092");
+    let care = needs_care(&cluster);
     assert_eq!(
         care[0],
         Care {
             kind: CareKind::PartitionsUnderMinIsr,
             problem: "1 partition (orders-0) under min.insync.replicas: writes with acks=all are refused".to_owned(),
-            next: "start node 3; `klamm topic describe --under-replicated -b h1:9092` shows which replicas are out of sync".to_owned(),
+            next: "start node 3; `klamm topic describe --under-replicated` shows which replicas are out of sync"
+                .to_owned(),
         }
     );
     assert_eq!(care[1].kind, CareKind::BrokerDown);
@@ -156,7 +157,7 @@ fn full_and_failed_log_directories_are_different_problems() {
     assert_eq!(full.kind, CareKind::LogDirFull);
     assert!(
         full.next
-            .contains("`klamm config alter topic orders --config retention.ms=MS -b h1:9092`")
+            .contains("`klamm config alter topic orders --config retention.ms=MS`")
     );
     cluster.nodes[0].log_dirs = vec![directory(LogDirState::Offline)];
     assert_eq!(only(&cluster).kind, CareKind::LogDirOffline);
@@ -171,12 +172,12 @@ fn silent_and_lagging_voters_are_different_problems() {
         voter(3, Some(20), Some(60_000)),
     ];
     cluster.quorum = led(voters);
-    let care = needs_care(&cluster, "h1:9092");
+    let care = needs_care(&cluster);
     assert_eq!(
         care.iter().map(|care| care.kind).collect::<Vec<_>>(),
         [CareKind::VoterSilent, CareKind::VoterBehind]
     );
-    assert!(care[0].next.ends_with("`klamm quorum remove 2 -b h1:9092`"));
+    assert!(care[0].next.ends_with("`klamm quorum remove 2`"));
     assert!(care[1].problem.contains("behind by 5 entries"));
 }
 
@@ -193,11 +194,11 @@ fn with_an_even_number_of_voters_a_silent_one_should_be_removed() {
         even.problem,
         "the metadata quorum has 4 voters and survives the loss of 1, no more than with 3 voters"
     );
-    assert!(even.next.contains("quorum remove 4 "));
+    assert!(even.next.contains("quorum remove 4`"));
     cluster.quorum = voters(2);
-    let care = needs_care(&cluster, "h1:9092");
+    let care = needs_care(&cluster);
     assert_eq!(care[1].kind, CareKind::VotersEven);
-    assert!(care[1].next.contains("quorum remove 2 "));
+    assert!(care[1].next.contains("quorum remove 2`"));
 }
 
 #[test]
@@ -208,7 +209,7 @@ fn an_even_number_of_voters_is_completed_by_a_controller_without_a_vote() {
         observers: vec![3],
     };
     let even = only(&cluster);
-    assert!(even.next.ends_with("`klamm quorum add 3 -b h1:9092`"), "{}", even.next);
+    assert!(even.next.ends_with("`klamm quorum add 3`"), "{}", even.next);
 }
 
 #[test]
@@ -235,7 +236,7 @@ fn running_observers_are_named_if_their_votes_would_help() {
         care.problem,
         "controllers 4,5 run without a vote: the metadata quorum survives the loss of 1, not 2"
     );
-    assert!(care.next.ends_with("`klamm quorum add 5 -b h1:9092`"), "{care:?}");
+    assert!(care.next.ends_with("`klamm quorum add 5`"), "{care:?}");
     assert_eq!(kinds(&with_observers([20, 9_000])), []);
 }
 
@@ -255,7 +256,7 @@ fn the_quorum_is_not_called_leaderless_while_a_broker_could_not_be_asked() {
     let mut cluster = whole();
     cluster.quorum = QuorumState::Leaderless;
     cluster.nodes[1].unreachable = Some("no answer".to_owned());
-    let care = needs_care(&cluster, "h1:9092").remove(0);
+    let care = needs_care(&cluster).remove(0);
     assert!(care.problem.ends_with("broker 2 couldn't be asked"), "{care:?}");
     assert!(care.next.starts_with("check node 2"), "{care:?}");
 }

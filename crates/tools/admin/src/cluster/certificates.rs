@@ -115,7 +115,7 @@ mod tests {
                 nodes,
                 ..ClusterDescription::default()
             };
-            assert_eq!(needs_care(&cluster, "b")[0].problem, line);
+            assert_eq!(needs_care(&cluster)[0].problem, line);
         }
     }
 }

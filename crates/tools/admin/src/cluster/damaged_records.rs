@@ -8,7 +8,7 @@ use super::care::{Care, CareKind};
 const NAMED: usize = 5;
 
 /// One problem for each replica on broker `id` that has damaged records.
-pub(super) fn damaged_records(id: i32, findings: &[Finding], bootstrap: &str) -> Vec<Care> {
+pub(super) fn damaged_records(id: i32, findings: &[Finding]) -> Vec<Care> {
     let is_damage = |finding: &&Finding| finding.kind() == FindingKind::RecordsDamaged;
     let damage: Vec<&Finding> = findings.iter().filter(is_damage).collect();
     let care = |ranges: &[&Finding]| {
@@ -26,7 +26,7 @@ pub(super) fn damaged_records(id: i32, findings: &[Finding], bootstrap: &str) ->
             problem: format!("offsets {named}{more} of {topic}-{partition} are damaged on broker {id}: {reason}"),
             next: format!(
                 "the replica repairs itself as soon as a replica with a good copy runs; if there is none, \
-                 `klamm log skip {topic}/{partition} -b {bootstrap}` gives these records up, so that consumers can go on"
+                 `klamm log skip {topic}/{partition}` gives these records up, so that consumers can go on"
             ),
         })
     };

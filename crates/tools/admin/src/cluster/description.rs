@@ -232,8 +232,8 @@ impl ClusterDescription {
         description.check.look("the controllers' certificates", told);
         description.add_balance(&mut cluster).await;
         description.bucket = BucketHealth::of(&description.nodes);
-        description.needs_care = needs_care(&description, &connection.bootstrap());
-        let mirrors = failed_mirrors(&mut cluster, &connection.bootstrap()).await;
+        description.needs_care = needs_care(&description);
+        let mirrors = failed_mirrors(&mut cluster).await;
         let mirrors = description.check.look("the mirrors", mirrors);
         description.needs_care.extend(mirrors.unwrap_or_default());
         for care in &description.needs_care {

@@ -35,7 +35,7 @@ fn a_shared_rack_needs_care_only_if_another_one_is_unused() {
         };
         let topics = [topic(&[(Some(1), &[1, 2, 3], &[]), (Some(1), &[1, 2, 4], &[])])];
         cluster.add_shared_racks(&topics, &BTreeMap::new());
-        String::from_iter(needs_care(&cluster, "h").into_iter().map(|care| care.problem))
+        String::from_iter(needs_care(&cluster).into_iter().map(|care| care.problem))
     };
     assert_eq!(["----", "aaaa", "abab", "abcd"].map(problems), [""; 4]);
     assert!(problems("abca").starts_with("1 partition (t-1) with several replicas in one rack"));

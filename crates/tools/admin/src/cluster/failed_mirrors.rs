@@ -8,7 +8,7 @@ use crate::connection::Cluster;
 use crate::mirrors::{Call, MirrorError, MirrorStatus, NoArguments, State, reply_in, request_for, some_names};
 
 /// There are none if the cluster can't mirror.
-pub(super) async fn failed_mirrors(cluster: &mut Cluster, bootstrap: &str) -> Result<Vec<Care>> {
+pub(super) async fn failed_mirrors(cluster: &mut Cluster) -> Result<Vec<Care>> {
     let response = cluster.call(&request_for("", "", Call::Describe(NoArguments {}))).await;
     let cannot_mirror = |error: &MirrorError| {
         matches!(
@@ -27,7 +27,7 @@ pub(super) async fn failed_mirrors(cluster: &mut Cluster, bootstrap: &str) -> Re
         Care {
             kind: CareKind::MirrorFailed,
             problem: format!("mirror {} no longer follows its source in {topics}", mirror.name),
-            next: format!("`klamm mirror describe {} -b {bootstrap}` shows the cause", mirror.name),
+            next: format!("`klamm mirror describe {}` shows the cause", mirror.name),
         }
     });
     Ok(problems.collect())

@@ -131,13 +131,10 @@ mod tests {
             ..NodeDescription::default()
         }];
         let left = LeftBehind::of(0, &nodes);
-        let care = care_for_set_aside(
-            &ClusterDescription {
-                nodes,
-                ..ClusterDescription::default()
-            },
-            "host",
-        );
+        let care = care_for_set_aside(&ClusterDescription {
+            nodes,
+            ..ClusterDescription::default()
+        });
         let described = care.first().map(|care| format!("{} {}", care.problem, care.next));
         for text in [left.awaited(false), left.obstacle(), left.warning(), described].map(Option::unwrap) {
             assert!(

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::proto::FindingKind;
+use types::shell;
 
 use super::care::{Care, CareKind};
 use super::description::NodeDescription;
 use crate::output::join_ids;
 
 /// One problem for each topic and each user, however many brokers report it.
-pub(super) fn care_for_missing_parts(nodes: &[NodeDescription], bootstrap: &str) -> Vec<Care> {
+pub(super) fn care_for_missing_parts(nodes: &[NodeDescription]) -> Vec<Care> {
     let mut topics: BTreeMap<&str, &str> = BTreeMap::new();
     let mut users: BTreeMap<(&str, &str), BTreeSet<i32>> = BTreeMap::new();
     for node in nodes {
@@ -44,8 +45,9 @@ pub(super) fn care_for_missing_parts(nodes: &[NodeDescription], bootstrap: &str)
             join_ids(&Vec::from_iter(ids))
         ),
         next: format!(
-            "before any node restarts, run `klamm user create {user} --mechanism {mechanism} -b {bootstrap}` with the nodes' password; \
-             if the user has another credential, write passwd for create"
+            "before any node restarts, run `klamm user create {} --mechanism {mechanism}` with the nodes' password; \
+             if the user has another credential, write passwd for create",
+            shell::name(user)
         ),
     });
     topics.chain(users).collect()
@@ -70,7 +72,7 @@ mod tests {
             findings: vec![finding.clone(); 2],
             ..NodeDescription::default()
         });
-        let care = care_for_missing_parts(&nodes, "h:1");
+        let care = care_for_missing_parts(&nodes);
         assert_eq!(care.len(), 1);
         assert!(care[0].problem.starts_with("node 1,2 logs in to other nodes as node,"));
     }

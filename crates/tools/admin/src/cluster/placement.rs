@@ -45,7 +45,7 @@ impl ClusterDescription {
     }
 }
 
-pub(super) fn care_for_placement(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
+pub(super) fn care_for_placement(cluster: &ClusterDescription) -> Vec<Care> {
     let is_draining = |id| {
         cluster
             .balance
@@ -65,7 +65,7 @@ pub(super) fn care_for_placement(cluster: &ClusterDescription, bootstrap: &str) 
         care.extend(
             node.log_dirs
                 .iter()
-                .filter_map(|directory| nearly_full(node, directory, bootstrap)),
+                .filter_map(|directory| nearly_full(node, directory)),
         );
     }
     let rackless = Vec::from_iter(staying().filter(|node| node.rack.is_none()).map(|node| node.id));
@@ -92,14 +92,14 @@ pub(super) fn care_for_placement(cluster: &ClusterDescription, bootstrap: &str) 
                 "{} with several replicas in one rack, and none in another: the loss of that rack may stop writes",
                 named(&names)
             ),
-            next: format!("spread them with `klamm cluster balance -b {bootstrap}`, or with `klamm cluster reassign`"),
+            next: "spread them with `klamm cluster balance`, or with `klamm cluster reassign`".to_owned(),
         });
     }
     care
 }
 
 /// Other files may fill most of a large disk. That needs no care while the directory could still double.
-fn nearly_full(node: &NodeDescription, directory: &LogDirHealth, bootstrap: &str) -> Option<Care> {
+fn nearly_full(node: &NodeDescription, directory: &LogDirHealth) -> Option<Care> {
     let (free, total) = (directory.usable_bytes?, directory.total_bytes?);
     let is_short = free < total / 10 && free < directory.stored_bytes.max(SEGMENT_BYTES);
     (is_short && directory.state == LogDirState::Online).then(|| Care {
@@ -111,8 +111,6 @@ fn nearly_full(node: &NodeDescription, directory: &LogDirHealth, bootstrap: &str
             bytes_text(free),
             bytes_text(total)
         ),
-        next: format!(
-            "free disk space, shorten a retention, or move replicas with `klamm cluster balance -b {bootstrap}`"
-        ),
+        next: "free disk space, shorten a retention, or move replicas with `klamm cluster balance`".to_owned(),
     })
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use types::shell;
+
 use super::care::{Care, CareKind};
 use super::description::ClusterDescription;
 use super::{AsideLog, distinct};
@@ -11,7 +13,7 @@ use crate::output::join_ids;
 const TOPICS_MAX: usize = 10;
 
 /// The problems for all logs that the brokers have set aside.
-pub(super) fn care_for_set_aside(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
+pub(super) fn care_for_set_aside(cluster: &ClusterDescription) -> Vec<Care> {
     let mut logs = Vec::new();
     for node in &cluster.nodes {
         logs.extend(
@@ -21,7 +23,7 @@ pub(super) fn care_for_set_aside(cluster: &ClusterDescription, bootstrap: &str) 
         );
     }
     let (pending, kept): (Vec<_>, Vec<_>) = logs.iter().partition(|log| log.is_pending());
-    let mut care = care_for_kept(cluster, &kept, bootstrap);
+    let mut care = care_for_kept(cluster, &kept);
     care.extend(pending.first().map(|first| Care {
         kind: CareKind::LogSetAside,
         problem: format!(
@@ -38,12 +40,12 @@ pub(super) fn care_for_set_aside(cluster: &ClusterDescription, bootstrap: &str) 
 }
 
 /// The problems for the logs that wait for the operator.
-fn care_for_kept(cluster: &ClusterDescription, logs: &[&AsideLog], bootstrap: &str) -> Vec<Care> {
+fn care_for_kept(cluster: &ClusterDescription, logs: &[&AsideLog]) -> Vec<Care> {
     let mut topics: BTreeMap<&str, Vec<&AsideLog>> = BTreeMap::new();
     for log in logs {
         topics.entry(&log.topic).or_default().push(log);
     }
-    let command = |command: &str| format!("`klamm log {command} -b {bootstrap}`");
+    let command = |command: &str| format!("`klamm log {command}`");
     if topics.len() > TOPICS_MAX {
         let names: Vec<&str> = topics.keys().take(TOPICS_MAX).copied().collect();
         return vec![Care {
@@ -61,14 +63,24 @@ fn care_for_kept(cluster: &ClusterDescription, logs: &[&AsideLog], bootstrap: &s
         }];
     }
     let care = topics.into_iter().map(|(topic, logs)| {
+        let name = shell::name(topic);
+        // Logs of another topic with this name may be set aside before the command is run.
+        let which = match distinct(&logs, |log| log.topic_id.as_deref()).as_slice() {
+            [None] => name,
+            [Some(id)] => format!("{name} --id {}", shell::name(id)),
+            _ => format!("{name} --id ID"),
+        };
         let rescue = if cluster.partitions.topic_names.contains(topic) {
             format!(
                 "{} takes them back beside the topic; {} gives each of its partitions the longer log",
-                command(&format!("rescue {topic} --as {topic}-rescued")),
-                command(&format!("rescue {topic} --replace"))
+                command(&format!(
+                    "rescue {which} --as {}",
+                    shell::name(&format!("{topic}-rescued"))
+                )),
+                command(&format!("rescue {which} --replace"))
             )
         } else {
-            format!("{} takes them back", command(&format!("rescue {topic}")))
+            format!("{} takes them back", command(&format!("rescue {which}")))
         };
         Care {
             kind: CareKind::LogSetAside,
@@ -78,7 +90,7 @@ fn care_for_kept(cluster: &ClusterDescription, logs: &[&AsideLog], bootstrap: &s
                 join_ids(&distinct(&logs, |log| log.broker)),
                 distinct(&logs, |log| log.reason.as_str()).first().unwrap_or(&"")
             ),
-            next: format!("{rescue}; {} deletes them", command(&format!("discard {topic}"))),
+            next: format!("{rescue}; {} deletes them", command(&format!("discard {which}"))),
         }
     });
     care.collect()

@@ -10,7 +10,7 @@ use super::care::{Care, CareKind};
 const NAMED: usize = 5;
 
 /// One problem for each reason why followers on broker `id` make no progress.
-pub(super) fn stuck_replicas(id: i32, findings: &[Finding], bootstrap: &str) -> Vec<Care> {
+pub(super) fn stuck_replicas(id: i32, findings: &[Finding]) -> Vec<Care> {
     let mut by_reason: BTreeMap<&str, Vec<&Finding>> = BTreeMap::new();
     for finding in findings
         .iter()
@@ -23,7 +23,7 @@ pub(super) fn stuck_replicas(id: i32, findings: &[Finding], bootstrap: &str) -> 
         problem: format!("broker {id} makes no progress replicating {}: {reason}", named(&stuck)),
         next: format!(
             "remove the cause, and replication resumes by itself; the logs of node {id} and of the leader have details, \
-             and `klamm cluster reassign TOPIC/PARTITION=BROKERS -b {bootstrap}` moves a replica to another broker"
+             and `klamm cluster reassign TOPIC/PARTITION=BROKERS` moves a replica to another broker"
         ),
     };
     by_reason.into_iter().map(care).collect()
@@ -59,7 +59,7 @@ mod tests {
         };
         let mut findings: Vec<Finding> = (1..8).map(|at| finding(at, "the log directory is full")).collect();
         findings.push(finding(0, "the leader sends no records"));
-        let [silent, full] = &stuck_replicas(3, &findings, "host:9092")[..] else {
+        let [silent, full] = &stuck_replicas(3, &findings)[..] else {
             panic!("two problems");
         };
         assert_eq!(

@@ -11,16 +11,16 @@ use crate::connection::Cluster;
 use crate::quorum::describe_quorum;
 
 /// Failed mirrors, a stuck drain, and the certificates of separate controllers.
-pub async fn unsampled_care(cluster: &mut Cluster, bootstrap: String) -> Result<Vec<Care>> {
+pub async fn unsampled_care(cluster: &mut Cluster) -> Result<Vec<Care>> {
     let mut description = describe_brokers(cluster).await?;
     description.add_quorum(describe_quorum(cluster).await?);
     // The sample of the quorum already has the limits of the view.
     description.check = Check::default();
     add_controller_certificates(cluster, &mut description.nodes).await?;
     description.add_balance(cluster).await;
-    let mut care = needs_care(&description, &bootstrap);
+    let mut care = needs_care(&description);
     care.retain(|it| matches!(it.kind, CareKind::DrainStuck | CareKind::CertificateExpires));
-    care.extend(failed_mirrors(cluster, &bootstrap).await?);
+    care.extend(failed_mirrors(cluster).await?);
     description.check.into_result()?;
     Ok(care)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use serde::Serialize;
-use types::ErrorCode;
+use types::{ErrorCode, shell};
 
 use super::listing::ListedGroup;
 use super::members::GroupMember;
@@ -174,7 +174,7 @@ impl QueuePartition {
         if let Some(count) = self.count(ARCHIVING).filter(|count| *count > 0) {
             problems.push(format!(
                 "{name} has {count} records that wait for their dead letter: if they stay, see `klamm topic describe {}`",
-                settings.dead_letter_topic.as_deref().unwrap_or("TOPIC")
+                shell::name(settings.dead_letter_topic.as_deref().unwrap_or("TOPIC"))
             ));
         }
         problems

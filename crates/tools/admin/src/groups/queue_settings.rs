@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use anyhow::Result;
 use serde::Serialize;
-use types::ErrorCode;
+use types::{ErrorCode, shell};
 
 use crate::brokers::Brokers;
 use crate::configs::{ConfigEntry, ConfigResource, ResourceType, describe_each};
@@ -69,14 +69,15 @@ impl QueueSettings {
                 "dead letters {fate}, because the name {topic} doesn't begin with {prefix} ({DEAD_LETTER_PREFIX})"
             ));
         }
+        let name = shell::name(topic);
         match entries_of(brokers, ResourceType::Topic, topic).await {
             Ok(entries) if value(&entries, TAKES_DEAD_LETTERS) == Some(false) => Some(format!(
                 "dead letters {fate}, because topic {topic} doesn't allow them: \
-                 `klamm config alter topic {topic} -c {TAKES_DEAD_LETTERS}=true`"
+                 `klamm config alter topic {name} -c {TAKES_DEAD_LETTERS}=true`"
             )),
             Err(error) if is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) => Some(format!(
                 "topic {topic} doesn't exist, so dead letters {fate} unless the brokers may create it: \
-                 `klamm topic create {topic} -c {TAKES_DEAD_LETTERS}=true`"
+                 `klamm topic create {name} -c {TAKES_DEAD_LETTERS}=true`"
             )),
             Ok(_) | Err(_) => None,
         }

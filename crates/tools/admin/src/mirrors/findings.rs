@@ -31,6 +31,7 @@ pub struct Finding {
     /// What was found.
     pub text: String,
     /// The next step, or nothing.
+    #[serde(serialize_with = "crate::advice::serialize")]
     pub hint: String,
     /// The subject couldn't be checked, and `text` says why.
     #[serde(skip)]

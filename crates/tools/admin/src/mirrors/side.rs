@@ -13,7 +13,7 @@ use super::{Call, MirrorClient, MirrorStatus, NoArguments};
 use crate::brokers::Brokers;
 use crate::configs::ResourceType;
 use crate::connection::Connection;
-use crate::error_advice::{CONNECT_ADVICE, Refusal, accepted};
+use crate::error_advice::{CONNECT_ADVICE, Refusal, accepted, from_source};
 use crate::groups::{BACKOFF, EARLIEST, FoundOffsets, LATEST, TopicPartition, offsets_at, stable_offsets};
 use crate::message_fields::str_bytes;
 use crate::partitions::leaders;
@@ -64,7 +64,7 @@ impl Sides {
     /// Connects to both clusters, and checks that `source` leads to the mirror's source.
     pub async fn connect(own: &Connection, source: &Connection, mirror: &MirrorStatus) -> Result<Self> {
         let advice = "this command connects to the source itself: --from names another address of it";
-        let found = Side::connect("the source", source).await;
+        let found = Side::connect("the source", source).await.map_err(from_source);
         let found =
             found.map_err(|error| Error::msg(format!("the source: {error}").replace(CONNECT_ADVICE, advice)))?;
         ensure!(
@@ -132,13 +132,19 @@ impl Side {
             };
             let is_late = first_failure.get_or_insert_with(Instant::now).elapsed() > self.brokers.timeout();
             if is_late || (leader.is_some() && !passes(&error)) {
-                return Err(error.context(format!("{} on {}", subject(place), self.name)));
+                return Err(self
+                    .marked(error)
+                    .context(format!("{} on {}", subject(place), self.name)));
             }
             sleep(BACKOFF).await;
             if let Ok(metadata) = self.brokers.refresh(Some(&[place.0.as_str()])).await {
                 self.leaders.extend(leaders(&metadata));
             }
         }
+    }
+
+    fn marked(&self, error: Error) -> Error {
+        if self.is_source { from_source(error) } else { error }
     }
 
     /// A topic's effective configs.
@@ -154,7 +160,8 @@ impl Side {
             &format!("reading the configs of {topic} on {}", self.name),
             found.error_code,
             None,
-        )?;
+        )
+        .map_err(|error| self.marked(error))?;
         let configs = found.configs.into_iter();
         Ok(configs
             .filter_map(|config| Some((config.name.to_string(), config.value?.to_string())))

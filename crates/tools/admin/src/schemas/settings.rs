@@ -12,6 +12,7 @@ use http_client::Uri;
 use oauth::Retriever;
 use percent_encoding::percent_decode_str;
 
+use crate::advice;
 use crate::client_properties::Machine;
 use crate::connection::Connection;
 use crate::output::note;
@@ -35,12 +36,14 @@ impl RegistryOption {
         self.registry.is_some()
     }
 
-    /// The connection with this registry.
+    /// The connection with this registry, which suggested commands then name, too.
     pub fn applied_to(&self, connection: &Connection) -> Result<Connection> {
         let mut connection = connection.clone();
         if let Some(given) = &self.registry {
             let config = connection.command_config.get_or_insert_default();
             name_registry(&mut config.properties, given).context("--registry")?;
+            config.has_registry_option = true;
+            advice::refer_to(&connection);
         }
         Ok(connection)
     }

@@ -151,3 +151,12 @@ async fn records_are_decoded_with_references_and_each_schema_is_fetched_once() {
     );
     assert_eq!(decode(&1_700_000_000_000_i64.to_be_bytes(), None).await, None);
 }
+
+#[test]
+fn a_printed_command_names_the_registry_without_its_password() {
+    let registry = Some("http://ann:secret@r:1".to_owned());
+    let connection = Connection::to("h:1".to_owned(), std::time::Duration::ZERO);
+    let connection = RegistryOption { registry }.applied_to(&connection).unwrap();
+    let line = crate::command_line::CommandLine::new(&connection, ["schema", "list"]);
+    assert_eq!(line.to_string(), "klamm schema list --registry http://r:1 -b h:1");
+}

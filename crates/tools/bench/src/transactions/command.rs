@@ -146,7 +146,7 @@ impl TransactionsArgs {
             .any(|feature| feature.name.as_str() == "transaction.version" && feature.max_version_level >= 2);
         ensure!(
             has_v2 || self.protocol != Some(2),
-            "--protocol 2 needs transaction.version 2, which the cluster lacks: see `kafka-features describe`"
+            "--protocol 2 needs transaction.version 2, which the cluster lacks: see `klamm kafka-features describe`"
         );
         Ok(TransactionVersion::v2_if(has_v2 && self.protocol != Some(1)))
     }

@@ -1,7 +1,9 @@
 //! `klamm cluster describe`: shows nodes, partitions and problems, with the next step for each problem. The exit code
 //! is 1 when there is a problem, or a part couldn't be checked. Overload alone doesn't change it.
 
+use admin::advice::completed;
 use admin::cluster::{ClusterDescription, NodeDescription, QuorumState};
+use admin::command_line::CommandLine;
 use admin::connection::Connection;
 use admin::output::{Output, or_dash, table};
 use admin::printable::printable;
@@ -103,7 +105,13 @@ fn render(cluster: &ClusterDescription, connection: &Connection) -> String {
             .bucket
             .map(|bucket| format!("Bucket:      {}", bucket.summary())),
     );
-    lines.extend(cluster.balance.iter().flat_map(status_lines));
+    lines.extend(
+        cluster
+            .balance
+            .iter()
+            .flat_map(status_lines)
+            .map(|line| completed(&line)),
+    );
     lines.push(String::new());
     if cluster.needs_care.is_empty() && cluster.check.is_yes() {
         lines.push("Needs care:  nothing".to_owned());
@@ -112,10 +120,13 @@ fn render(cluster: &ClusterDescription, connection: &Connection) -> String {
     }
     for care in &cluster.needs_care {
         lines.push(format!("- {}", care.problem));
-        lines.push(format!("  next: {}", care.next));
+        lines.push(format!("  next: {}", completed(&care.next)));
     }
     for part in cluster.check.unchecked() {
-        lines.push(format!("- {}", printable(&part.to_string().replace('\n', "; "))));
+        lines.push(format!(
+            "- {}",
+            printable(&completed(&part.to_string().replace('\n', "; ")))
+        ));
     }
     if cluster.nodes.iter().any(|node| !node.scarce.is_empty()) {
         lines.push("Overloaded:".to_owned());
@@ -128,7 +139,7 @@ fn render(cluster: &ClusterDescription, connection: &Connection) -> String {
                 one.clients()
             ));
         }
-        let top = connection.command_line(["top", "--node", &id.to_string()].map(str::to_owned));
+        let top = CommandLine::new(connection, ["top"]).option("--node", id);
         lines.push(format!("  next: `{top}` shows their rates, and how to set a quota"));
     }
     // The table of nodes must stay last, because scripts read it from the end of the output.
@@ -175,7 +186,7 @@ fn count(names: &[String], command: &str) -> String {
     match names.len() {
         0 => "0".to_owned(),
         some if some <= SHOWN => format!("{some} ({})", shown.join(", ")),
-        many => format!("{many} ({}, …: see `klamm {command}`)", shown.join(", ")),
+        many => completed(&format!("{many} ({}, …: see `klamm {command}`)", shown.join(", "))),
     }
 }
 
@@ -207,7 +218,7 @@ mod tests {
             scarce: vec![scarce.into()],
             ..NodeDescription::default()
         });
-        cluster.needs_care = admin::cluster::needs_care(&cluster, "");
+        cluster.needs_care = admin::cluster::needs_care(&cluster);
         let expected = "Needs care:  nothing\nOverloaded:\n\
             - node 2 is short of CPU: busy; heaviest clients: a\\nb of user ann, c of user ann\n  \
             next: `klamm top --node 2 -b node:1`";

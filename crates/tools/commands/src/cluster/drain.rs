@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::LeftBehind;
 use admin::connection::Connection;
@@ -71,7 +72,7 @@ impl CommandDrain {
         if drained.remaining.is_empty() {
             self.check_hidden_topics().await?.into_result()?;
         }
-        self.output.write(&drained, render)?;
+        self.output.write(&drained, |it| completed(&render(it)))?;
         let left = LeftBehind::ask(&self.connection, &mut self.connection.connect().await?, self.broker).await;
         if let Some(warning) = left.unwrap_or_else(|_| LeftBehind::of(self.broker, &[])).warning() {
             note(&warning);

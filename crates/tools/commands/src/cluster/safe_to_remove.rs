@@ -1,5 +1,6 @@
 //! `klamm cluster safe-to-remove`: checks that the cluster no longer needs some nodes, before it is scaled down.
 
+use admin::advice::completed;
 use admin::balance::{BalanceStatus, NoBalancer, describe_request, status_in};
 use admin::cluster::{LeftBehind, NodeDescription, ask_findings, reach_quorum};
 use admin::connection::Connection;
@@ -99,7 +100,7 @@ impl Duties {
         let broker = self.brokers.iter().find(|broker| broker.id == node);
         let mode = self.balance.as_ref().and_then(|status| status.broker(node));
         let remove = if mode.is_some() { " --remove" } else { "" };
-        let drain = format!("run `klamm cluster drain {node}{remove}`");
+        let drain = completed(&format!("run `klamm cluster drain {node}{remove}`"));
         if replicas > 0 {
             check.fail(format!("it has {replicas} replica(s): {drain}"));
         } else if mode.is_some_and(|it| it.is_alive && !it.is_draining() && !it.is_cordoned) {
@@ -109,7 +110,7 @@ impl Duties {
         }
         let places: Vec<&QuorumReplica> = self.quorum.iter().filter(|place| place.node == node).collect();
         if !keeps_vote && places.iter().any(|place| place.role.votes()) {
-            check.fail(format!("it has a vote: run `klamm quorum remove {node}`"));
+            check.fail(completed(&format!("it has a vote: run `klamm quorum remove {node}`")));
         }
         Removal {
             node,
@@ -125,13 +126,13 @@ impl Duties {
 fn check_left_behind(broker: &NodeDescription, check: &mut Check) -> Option<String> {
     let left = LeftBehind::of(broker.id, std::slice::from_ref(broker));
     if let Some(obstacle) = left.obstacle() {
-        check.fail(obstacle);
+        check.fail(completed(&obstacle));
     } else if let Some(awaited) = left.awaited(false) {
         check.fail(format!("the drain {awaited}"));
     } else if let Some(warning) = left.warning() {
         // A broker that is down already takes nothing more from the cluster when it leaves.
         if broker.fenced == Some(true) {
-            return Some(warning);
+            return Some(completed(&warning));
         }
         check.miss(format!("the logs of broker {}", broker.id), warning);
     }

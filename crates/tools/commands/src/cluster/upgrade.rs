@@ -3,6 +3,7 @@
 
 use std::io;
 
+use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
 use admin::connection_options::BrokerOrController;
@@ -38,7 +39,7 @@ impl FinishArgs {
         let versions = Versions::ask(&mut Brokers::reach(&self.connection).await?).await?;
         if versions.level == versions.newest_level {
             versions.check().into_result()?;
-            return write_line(&versions.summary());
+            return write_line(&completed(&versions.summary()));
         }
         ensure!(versions.waiting_for.is_empty(), versions.summary());
         note(&format!(
@@ -62,7 +63,7 @@ impl FinishArgs {
         if Level(versions.level) < Level::HOSTS && Level(versions.newest_level) >= Level::HOSTS {
             note(&format!(
                 "An upgraded cluster can undo deletions and resets only if {KEEP_MS} is set. Deleted records then stay on the \
-                 disks for that time:\n  klamm config alter broker --default -c {KEEP_MS}=24h"
+                 disks for that time:\n  `klamm config alter broker --default -c {KEEP_MS}=24h`"
             ));
         }
         write_line(&format!(

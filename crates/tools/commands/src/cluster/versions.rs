@@ -1,5 +1,6 @@
 //! `klamm cluster versions`: shows each node's release and the progress of a rolling upgrade.
 
+use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
 use admin::connection_options::BrokerOrController;
@@ -31,7 +32,7 @@ impl VersionsArgs {
             format!(
                 "{}\n\n{}",
                 table(&["node", "roles", "release", "levels"], rows),
-                versions.summary()
+                completed(&versions.summary())
             )
         })
     }

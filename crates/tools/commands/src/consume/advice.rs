@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
+use admin::command_line::CommandLine;
 use admin::configs::{ConfigResource, ResourceType, describe_each};
 use admin::groups::{
     EARLIEST, LATEST, SHARE, STREAMS, TopicPartition, committed_offsets, leaders_of, listed_groups, offsets_at,
@@ -29,9 +30,14 @@ pub(super) async fn note_older_records(args: &ConsumeArgs, places: &[TopicPartit
     let how = args.group.as_ref().map_or_else(
         || "--from-beginning or --last 10 shows them".to_owned(),
         |group| {
-            let topics = args.topics.join(" -t ");
-            let share = if args.share_group().is_some() { " --share" } else { "" };
-            format!("after `klamm group reset-offsets {group}{share} -t {topics} --to-earliest --execute` the group gets them")
+            let reset = CommandLine::new(&args.connection, ["group", "reset-offsets"])
+                .name(group)
+                .flag_if("--share", args.share_group().is_some())
+                .options("-t", &args.topics);
+            format!(
+                "after `{}` the group gets them",
+                reset.flag("--to-earliest").flag("--execute")
+            )
         },
     );
     let doing = if args.exit_at_end {

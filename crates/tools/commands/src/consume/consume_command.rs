@@ -20,7 +20,7 @@ use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use tokio::runtime::Runtime;
-use types::ErrorCode;
+use types::{ErrorCode, shell};
 use wire::messages::FindCoordinatorRequest;
 
 use super::advice::{note_older_records, with_group_type};
@@ -123,7 +123,8 @@ impl ConsumeArgs {
             ensure!(
                 !self.from_beginning,
                 "--from-beginning can't be used with --share, because the start belongs to the group\n\
-                 `klamm group reset-offsets {group} --share --topic TOPIC --to-earliest --execute` sets it"
+                 `klamm group reset-offsets {} --share --topic TOPIC --to-earliest --execute` sets it",
+                shell::name(group)
             );
             if let Some((key, _)) = self.properties.first() {
                 bail!("-X {key} can't be used with --share, which takes only properties for TLS and SASL");
@@ -352,6 +353,7 @@ async fn check_coordinator(cluster: &mut Cluster, group: &str) -> Result<()> {
 fn missing_group_acl(group: &str) -> anyhow::Error {
     anyhow!(
         "joining group {group} failed with GROUP_AUTHORIZATION_FAILED\n\
-         the user needs READ on the group: `klamm acl allow USER read --group {group}` allows it"
+         the user needs READ on the group: `klamm acl allow USER read --group {}` allows it",
+        shell::name(group)
     )
 }

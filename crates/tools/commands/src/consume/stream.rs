@@ -115,9 +115,8 @@ impl<'a> Stream<'a> {
                     }
                     let faults: Vec<String> = unreadable.into_values().collect();
                     bail!(
-                        "{topic} was not read to its end: {}\n`klamm cluster describe -b {}` shows the state of the cluster",
-                        faults.join("; "),
-                        args.connection.bootstrap()
+                        "{topic} was not read to its end: {}\n`klamm cluster describe` shows the state of the cluster",
+                        faults.join("; ")
                     );
                 }
             };

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use admin::advice::completed;
 use admin::brokers::Brokers;
+use admin::command_line::CommandLine;
 use admin::connection::Connection;
 use admin::duration::parse_duration;
 use admin::groups::{
@@ -84,7 +86,7 @@ impl DescribeArgs {
 fn causes(diagnosis: &Diagnosis, connection: &Connection) -> String {
     let mut lines = Vec::new();
     for cause in &diagnosis.causes {
-        lines.push(format!("Why: {}\n  {}", cause.problem, cause.next));
+        lines.push(format!("Why: {}\n  {}", cause.problem, completed(cause.next)));
         if cause.kind == CauseKind::StuckPartition
             && let Some(RecordPlace {
                 topic,
@@ -92,13 +94,11 @@ fn causes(diagnosis: &Diagnosis, connection: &Connection) -> String {
                 offset,
             }) = cause.partitions.first()
         {
-            let (topic, mut cluster) = (printable(topic), connection.bootstrap());
-            if !connection.connector().is_plaintext() {
-                cluster.push_str(" --command-config FILE");
-            }
-            lines.push(format!(
-                "  The record: klamm consume -b {cluster} -p {partition} --offset {offset} -n 1 -- {topic}"
-            ));
+            let consume = CommandLine::new(connection, ["consume"])
+                .name(topic)
+                .option("-p", partition)
+                .option("--offset", offset);
+            lines.push(format!("  The record: {}", consume.option("-n", 1)));
         }
     }
     lines.extend(diagnosis.unchecked.iter().map(|what| format!("Not checked: {what}")));

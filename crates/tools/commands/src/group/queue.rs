@@ -1,5 +1,6 @@
 //! The tables of `klamm group describe` for share groups.
 
+use admin::advice::completed;
 use admin::groups::{ACQUIRED, DELAYED, GroupMember, InFlight, Queue, QueueSettings};
 use admin::output::{or_dash, table};
 use admin::printable::printable;
@@ -15,7 +16,11 @@ pub(super) fn text(queue: &Queue, members: &[GroupMember]) -> String {
     parts.extend(range_table(queue, members));
     parts.extend(blocker_table(queue));
     if !queue.problems.is_empty() {
-        let lines: Vec<_> = queue.problems.iter().map(|problem| printable(problem)).collect();
+        let lines: Vec<_> = queue
+            .problems
+            .iter()
+            .map(|problem| completed(&printable(problem)))
+            .collect();
         parts.push(lines.join("\n"));
     }
     let lines = settings_line(&queue.settings).into_iter().chain([parts.join("\n\n")]);

@@ -8,6 +8,7 @@ use admin::point_in_time::{parse_time, utc_text};
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use types::shell;
 
 use super::reset_offsets::plan_text;
 
@@ -97,13 +98,10 @@ impl UndoHint {
             && let Ok(saved) = saved_offsets(brokers, &self.group).await
             && let Some(change) = saved.changes().iter().rfind(|change| change.time_ms > known_ms)
         {
-            // Any client can name a group, and this line is pasted into a shell.
-            let is_plain = self.group.starts_with(char::is_alphanumeric)
-                && self.group.chars().all(|it| it.is_alphanumeric() || "._-".contains(it));
-            let group = if is_plain { self.group.as_str() } else { "GROUP" };
+            let group = shell::name(&self.group);
             let (until, at) = (utc_text(change.deadline_ms), utc_text(change.time_ms));
             note(&format!(
-                "to take this back until {until}: klamm group undo {group} --at {at} --execute"
+                "to take this back until {until}: `klamm group undo {group} --at {at} --execute`"
             ));
         }
     }

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use admin::command_line::CommandLine;
 use admin::connection::Connection;
 use admin::mirrors::{GivenSettings, MirrorClient, MirrorStatus, Sides};
 use admin::output::Output;
@@ -49,12 +50,8 @@ impl Selected {
 
     /// Another command for the same topics, for a hint.
     pub(super) fn command(&self, verb: &str) -> String {
-        let topics = self.topics.as_ref().map(|topics| format!(" --topics '{topics}'"));
-        format!(
-            "`klamm mirror {verb} {}{}`",
-            self.mirror.name,
-            topics.unwrap_or_default()
-        )
+        let line = CommandLine::new(&self.mirror.connection, ["mirror", verb]).name(&self.mirror.name);
+        format!("`{}`", line.options("--topics", &self.topics))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use admin::command_line::CommandLine;
 use admin::mirrors::{Call, ConfigureMirror, GivenSettings, MirrorError, Severity};
 use admin::pair::parse_config;
 use anyhow::{Error, Result, ensure};
@@ -64,7 +65,8 @@ impl CreateArgs {
         let verdict = if self.dry_run {
             "The source answers. Nothing was changed.".to_owned()
         } else {
-            format!("Created mirror {name}. It copies nothing yet.\nnext: {first}`klamm mirror start {name}`")
+            let start = CommandLine::new(&self.mirror.connection, ["mirror", "start"]).name(name);
+            format!("Created mirror {name}. It copies nothing yet.\nnext: {first}`{start}`")
         };
         self.mirror
             .output

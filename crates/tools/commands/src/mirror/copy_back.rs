@@ -1,5 +1,6 @@
 //! `klamm mirror copy-back`. The exit code is 0 if clients can return to the source.
 
+use admin::advice::completed;
 use admin::mirrors::{CopiedBack, Further, ReturningGroups, copy_back, counted};
 use admin::output::table;
 use admin::progress::thousands;
@@ -40,7 +41,7 @@ impl CopyBackArgs {
             paragraphs([
                 topic_table(result),
                 findings_text(&result.findings),
-                self.verdict(result),
+                completed(&self.verdict(result)),
             ])
         });
         ensure!(!result.is_refused, "nothing was written to the source");

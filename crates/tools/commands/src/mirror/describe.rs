@@ -1,5 +1,6 @@
 //! `klamm mirror list` and `describe`.
 
+use admin::advice::completed;
 use admin::connection::Connection;
 use admin::mirrors::{MirrorClient, MirrorStatus, State, Totals, bytes_text, counted, seconds_text};
 use admin::output::{Output, or_dash, table};
@@ -38,7 +39,7 @@ impl ListArgs {
             )
         });
         self.output.write(&mirrors, |mirrors| match mirrors.len() {
-            0 => NO_MIRRORS.to_owned(),
+            0 => completed(NO_MIRRORS),
             _ => progress_table(["mirror", "source", "topics"], rows),
         })
     }
@@ -66,7 +67,7 @@ impl DescribeArgs {
         let [name, topics] = [&self.name, &self.topics].map(|text| text.as_deref().unwrap_or_default());
         let mirrors = MirrorClient::new(&self.connection, name, topics).describe().await?;
         self.output.write(&mirrors, |mirrors| match mirrors.len() {
-            0 => NO_MIRRORS.to_owned(),
+            0 => completed(NO_MIRRORS),
             _ => paragraphs(mirrors.iter().map(|mirror| self.render(mirror))),
         })
     }
@@ -86,7 +87,7 @@ impl DescribeArgs {
         lines.push(format!("Progress:  {}", progress_text(mirror)));
         let rows = match mirror.state {
             State::Empty if self.topics.is_some() => "No topic of the mirror matches --topics.".to_owned(),
-            State::Empty => format!("next: `klamm mirror start {}`", mirror.name),
+            State::Empty => completed(&format!("next: `klamm mirror start {}`", mirror.name)),
             _ if self.partitions => partition_table(mirror),
             _ => topic_table(mirror),
         };

@@ -1,5 +1,6 @@
 //! A broker's reply, as text and as JSON.
 
+use admin::advice::completed;
 use admin::mirrors::{Compared, Finding, Severity, bytes_text, counted, findings_of, fold, some_names};
 use admin::printable::printable;
 use metadata::proto::MirrorReply;
@@ -145,7 +146,7 @@ pub(super) fn findings_text(findings: &[Finding]) -> String {
             printable(&finding.text)
         ));
         if !finding.hint.is_empty() {
-            lines.push(format!("  next: {}", printable(&finding.hint)));
+            lines.push(format!("  next: {}", completed(&printable(&finding.hint))));
         }
     }
     lines.join("\n")

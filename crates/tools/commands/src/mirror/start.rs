@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use admin::advice::completed;
 use admin::mirrors::{Call, Meaning, MirrorClient, Severity, StartMirror, State, TopicStatus, counted};
 use admin::output::{note, table, write_line};
 use anyhow::{Result, bail, ensure};
@@ -241,9 +242,10 @@ fn cuts_text(cuts: &[Cut]) -> String {
     };
     format!(
         "--truncate drops up to {} in {}. The source lacks them, so this may be their only copy.\n\
-         Save them first with `klamm consume` if you need them.\n{}{more}",
+         Save them first with {} if you need them.\n{}{more}",
         counted(cuts.iter().map(count).sum::<i64>(), "record"),
         counted(cuts.len(), "partition"),
+        completed("`klamm consume`"),
         table(&["topic", "partition", "offsets", "count"], rows)
     )
 }

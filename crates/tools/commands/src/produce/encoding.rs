@@ -9,6 +9,7 @@ use clap::Args;
 use schema::framing::with_prefix;
 use schema::{Origin, Schema};
 use serde_json::Value;
+use types::shell;
 
 use super::input::Record;
 use crate::schemas::subject_and_version;
@@ -92,7 +93,10 @@ impl Encoder {
                 .version(subject, version)
                 .await
                 .map_err(|error| match RegistryError::status_of(&error) {
-                    Some(404) => anyhow!("{error}\n`klamm schema register {subject} FILE` adds a version"),
+                    Some(404) => anyhow!(
+                        "{error}\n`klamm schema register {} FILE` adds a version",
+                        shell::name(subject)
+                    ),
                     _ => error,
                 })?;
         let title = format!("version {} of {subject}", found.version);

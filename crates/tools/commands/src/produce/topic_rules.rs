@@ -13,7 +13,7 @@ use admin::transactions::now_ms;
 use anyhow::{Result, bail, ensure};
 use rdkafka::config::ClientConfig;
 use rdkafka::error::RDKafkaErrorCode;
-use types::ErrorCode;
+use types::{ErrorCode, shell};
 
 use super::input::Record;
 
@@ -117,7 +117,10 @@ impl TopicRules {
 
     /// The cause of a broker's refusal. `None` if the state of the cluster may be the cause.
     pub(super) async fn explain(&self, connection: &Connection, topic: &str, code: RDKafkaErrorCode) -> Option<String> {
-        let settings = format!("`klamm config describe topic {topic}` shows its settings");
+        let settings = format!(
+            "`klamm config describe topic {}` shows its settings",
+            shell::name(topic)
+        );
         Some(match code {
             RDKafkaErrorCode::MessageSizeTooLarge => {
                 let limit = self.bytes_max.map(|max| format!(", {max}")).unwrap_or_default();
@@ -141,13 +144,16 @@ impl TopicRules {
                 if self.is_visible =>
             {
                 format!(
-                    "the user isn't authorized, and needs WRITE on the topic\n`klamm acl allow USER write --topic {topic}` allows it"
+                    "the user isn't authorized, and needs WRITE on the topic\n`klamm acl allow USER write --topic {}` allows it",
+                    shell::name(topic)
                 )
             }
             RDKafkaErrorCode::PolicyViolation => match mirrors_by_topic(connection).await.remove(topic) {
                 Some(mirror) => format!(
                     "mirror {mirror} copies this topic from another cluster\n\
-                     write there, or end the copy with `klamm mirror stop {mirror} --topics {topic}`"
+                     write there, or end the copy with `klamm mirror stop {} --topics {}`",
+                    shell::name(&mirror),
+                    shell::name(&topic.replace('.', r"\."))
                 ),
                 None => "the topic is read-only, as those of a mirror and of the schema registry are\n\
                          `klamm mirror list` shows the mirrors"
@@ -159,5 +165,8 @@ impl TopicRules {
 }
 
 fn raise_limit(topic: &str) -> String {
-    format!("`klamm config alter topic {topic} -c max.message.bytes=BYTES`")
+    format!(
+        "`klamm config alter topic {} -c max.message.bytes=BYTES`",
+        shell::name(topic)
+    )
 }

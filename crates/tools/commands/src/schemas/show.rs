@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use admin::advice::completed;
 use admin::output::{join_ids, or_dash, table, write_line};
 use admin::schemas::{Change, Definition, difference, lines_of};
 use anyhow::{Context as _, Result};
@@ -30,7 +31,7 @@ impl ListArgs {
         let subjects = self.common.registry()?.subjects(self.deleted).await?;
         self.common.output.write(&subjects, |subjects| {
             if subjects.is_empty() {
-                return "no subjects yet; create one with `klamm schema register TOPIC-value FILE`".to_owned();
+                return completed("no subjects yet; create one with `klamm schema register TOPIC-value FILE`");
             }
             let rows = subjects.iter().map(|it| {
                 let version = if it.deleted {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
 use admin::connection::Connection;
@@ -126,7 +127,9 @@ impl AlterArgs {
                     .map(|(index, ids)| [index.to_string(), join_ids(ids)]);
                 lines.push(table(&["partition", "replicas"], rows));
                 if self.no_wait && result.altered {
-                    lines.push("`klamm cluster reassign --list` shows the partitions that are still moving".to_owned());
+                    lines.push(completed(
+                        "`klamm cluster reassign --list` shows the partitions that are still moving",
+                    ));
                 }
             }
             lines.join("\n")

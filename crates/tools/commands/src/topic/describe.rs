@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use admin::advice::completed;
 use admin::cluster::is_leaderless;
 use admin::connection::Connection;
 use admin::groups::TopicPartition;
@@ -113,7 +114,7 @@ impl DescribeArgs {
         self.output.write(&topics, |topics| match topics.is_empty() {
             true if !is_current => "unknown without an active controller; last known: no such partitions".to_owned(),
             true if filtered => "no such partitions".to_owned(),
-            true => "no topics yet; create one with `klamm topic create NAME`".to_owned(),
+            true => completed("no topics yet; create one with `klamm topic create NAME`"),
             false => topics.iter().map(render).collect::<Vec<_>>().join("\n\n"),
         })
     }

@@ -1,5 +1,6 @@
 //! `klamm topic list`.
 
+use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::output::{Output, table};
@@ -35,7 +36,7 @@ impl ListArgs {
         let topics = list_topics(&mut cluster, self.exclude_internal).await?;
         self.output.write(&topics, |topics| {
             if topics.is_empty() {
-                return "no topics yet; create one with `klamm topic create NAME`".to_owned();
+                return completed("no topics yet; create one with `klamm topic create NAME`");
             }
             // The last column appears only if it marks a topic.
             let columns = 3 + usize::from(topics.iter().any(|topic| topic.internal));

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::View;
+use admin::command_line::CommandLine;
 use admin::connection::Connection;
 use admin::duration::parse_duration;
 use admin::output::{Output, table};
@@ -77,7 +79,9 @@ impl FindHangingArgs {
                 if !check.is_yes() {
                     return "none found, but the search is incomplete".to_owned();
                 }
-                return "no hanging transactions; `klamm transaction list --open` shows those that a coordinator will end".to_owned();
+                return completed(
+                    "no hanging transactions; `klamm transaction list --open` shows those that a coordinator will end",
+                );
             };
             let rows = hanging.iter().map(|one| {
                 [
@@ -89,12 +93,23 @@ impl FindHangingArgs {
                     (now.saturating_sub(one.last_timestamp) / 60_000).to_string(),
                 ]
             });
+            let abort = CommandLine::new(&self.connection, ["transaction", "abort"])
+                .option("--topic", &first.topic)
+                .option("--partition", first.partition)
+                .option("--start-offset", first.start_offset);
             format!(
-                "{}\nto abort the first: klamm transaction abort --topic {} --partition {} --start-offset {}",
-                table(&["topic", "partition", "start offset", "producer id", "epoch", "idle minutes"], rows),
-                first.topic,
-                first.partition,
-                first.start_offset
+                "{}\nto abort the first: {abort}",
+                table(
+                    &[
+                        "topic",
+                        "partition",
+                        "start offset",
+                        "producer id",
+                        "epoch",
+                        "idle minutes"
+                    ],
+                    rows
+                ),
             )
         })?;
         Ok(check.into_result()?)

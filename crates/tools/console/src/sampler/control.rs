@@ -143,7 +143,7 @@ pub(super) async fn run_settings(mut stage: Stage) {
         stage.back_off_if_denied(versions.as_ref().err());
         stage.publish(|snapshot| snapshot.versions = Some(versions));
         let asked = link.ask(stage.connection(), snapshot.brokers(), PATIENCE, |it| {
-            unsampled_care(it, snapshot.bootstrap.clone()).boxed()
+            unsampled_care(it).boxed()
         });
         let care = asked.await.map(|(found, _)| found).map_err(Problem::from);
         stage.publish_health(|snapshot| snapshot.more_care = Some(care));

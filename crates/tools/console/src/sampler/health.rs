@@ -24,7 +24,7 @@ pub(super) fn describe(snapshot: &Snapshot) -> ClusterDescription {
     } else if snapshot.control.as_ref().is_some_and(|control| control.is_leaderless) {
         description.quorum = QuorumState::Leaderless;
     }
-    description.needs_care = needs_care(&description, &bootstrap(snapshot, &description.nodes));
+    description.needs_care = needs_care(&description);
     if let Some(Ok(more)) = &snapshot.more_care {
         description.needs_care.extend(more.iter().cloned());
     }
@@ -36,15 +36,17 @@ pub(super) fn describe(snapshot: &Snapshot) -> ClusterDescription {
     description
 }
 
-/// The servers for suggested commands. A running broker stands in if all bootstrap servers are brokers that are down.
-fn bootstrap(snapshot: &Snapshot, nodes: &[NodeDescription]) -> String {
-    let down = || nodes.iter().filter(|node| node.fenced == Some(true));
-    let is_down = |server: &str| down().any(|node| node.address.as_deref() == Some(server));
-    let stand_in = snapshot
-        .brokers()
-        .first()
-        .filter(|_| snapshot.bootstrap.split(',').all(is_down));
-    stand_in.map_or_else(|| snapshot.bootstrap.clone(), Broker::address)
+impl Snapshot {
+    /// The servers for suggested commands. A running broker stands in if all bootstrap servers are brokers that are down.
+    pub(crate) fn servers(&self, nodes: &[NodeDescription]) -> String {
+        let down = || nodes.iter().filter(|node| node.fenced == Some(true));
+        let is_down = |server: &str| down().any(|node| node.address.as_deref() == Some(server));
+        let stand_in = self
+            .brokers()
+            .first()
+            .filter(|_| self.bootstrap.split(',').all(is_down));
+        stand_in.map_or_else(|| self.bootstrap.clone(), Broker::address)
+    }
 }
 
 /// The brokers that run, are registered or hold a replica. The topology decides which run, because it is newest.
@@ -90,7 +92,7 @@ mod tests {
         };
         let snapshot = snapshot(&[2], Vec::new());
         assert_eq!(
-            [false, true].map(|is_down| bootstrap(&snapshot, &[node(is_down)])),
+            [false, true].map(|is_down| snapshot.servers(&[node(is_down)])),
             ["h1:9092", "h2:9092"]
         );
     }

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::proxy::with_relative_links;
 use super::sessions::{Session, Sessions};
 use super::visitor::Visitor;
+use crate::command_line::VIEWER;
 use crate::shares::Work;
 use crate::ui::{Page, Patch, shell};
 use crate::url::Url;
@@ -53,7 +54,7 @@ pub(super) fn stream(visitor: &Visitor) -> Response {
     let site = Arc::clone(&visitor.caller.site);
     let (sender, mut receiver) = mpsc::channel(WAITING_MAX);
     // A task of its own goes on while the browser doesn't read. It may hold an answer that other tabs wait for.
-    let task = tokio::spawn(async move {
+    let task = tokio::spawn(VIEWER.scope(Arc::clone(&page.viewer), async move {
         let _place = place;
         tokio::select! {
             () = sender.closed() => false,
@@ -61,7 +62,7 @@ pub(super) fn stream(visitor: &Visitor) -> Response {
             () = Box::pin(update(page, &sender)) => false,
             () = Box::pin(follow(feed, sender.clone())) => false,
         }
-    });
+    }));
     let patches = stream::poll_fn(move |context| receiver.poll_recv(context));
     let events = patches.map(|mut patch: Patch| {
         patch.html = with_relative_links(&patch.html);

@@ -16,6 +16,7 @@ use super::cookie::Cookie;
 use super::site::Site;
 use super::visitor::{Caller, Visitor};
 use super::{events, guard, proxy, responses, show, sign_in, submit};
+use crate::command_line::VIEWER;
 use crate::shares::Work;
 use crate::ui::assets;
 use crate::url::Url;
@@ -74,7 +75,12 @@ pub(super) async fn respond(site: Arc<Site>, peer: IpAddr, request: Request) -> 
         (true, "/sign-in") => sign_in::submit(caller, body).await,
         (true, "/sign-out") => sign_in::sign_out(&caller),
         _ => match caller.admit() {
-            Ok(visitor) => Box::pin(admitted(visitor, is_post.then_some(body))).await,
+            Ok(visitor) => {
+                let viewer = Arc::clone(&visitor.account.viewer);
+                VIEWER
+                    .scope(viewer, Box::pin(admitted(visitor, is_post.then_some(body))))
+                    .await
+            }
             Err(caller) if caller.url.path() == "/events" => events::reload(),
             Err(caller) if caller.wants_overlay || caller.url.path() == "/find" => {
                 StatusCode::UNAUTHORIZED.into_response()

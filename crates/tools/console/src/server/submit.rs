@@ -11,6 +11,7 @@ use http_server::read_body;
 use super::visitor::Visitor;
 use super::{responses, show};
 use crate::changes::{self, Outcome};
+use crate::command_line::VIEWER;
 use crate::shares::Work;
 use crate::url::{Query, Url};
 
@@ -32,7 +33,7 @@ pub(super) async fn change(visitor: Visitor, body: Body) -> Response {
     };
     let visit = visitor.visit();
     // The task goes on when the tab is closed, so that a change of several steps isn't cut in half.
-    let task = tokio::spawn(async move {
+    let task = tokio::spawn(VIEWER.scope(Arc::clone(&visit.viewer), async move {
         let outcome = changes::submit(&visit, &form).await;
         if form.get("apply").is_some() {
             visit.viewer.forget_recent();
@@ -40,7 +41,7 @@ pub(super) async fn change(visitor: Visitor, body: Body) -> Response {
         }
         drop(place);
         outcome
-    });
+    }));
     match task.await {
         Ok(Outcome::Done { next, notice }) => done(&visitor, &next, notice),
         Ok(Outcome::Again(dialog)) => show::with_overlay(&visitor, ready(Some(dialog))).await,

@@ -7,15 +7,18 @@ use admin::printable::{printable, printable_lines};
 use chrono::DateTime;
 use maud::{Markup, Render, html};
 
+use crate::command_line::current_target;
+
 /// A name from the cluster, with its control characters escaped.
 pub(crate) fn name(name: &str) -> Cow<'_, str> {
     printable(name)
 }
 
-/// A message of the commands. Text between backticks becomes code.
+/// A message of the commands. Text between backticks becomes code, and commands name the viewer's cluster.
 pub(crate) fn prose(text: &str) -> Markup {
+    let text = current_target().map_or_else(|| text.to_owned(), |target| target.complete(text));
     html! {
-        @for (index, piece) in printable_lines(text).split('`').enumerate() {
+        @for (index, piece) in printable_lines(&text).split('`').enumerate() {
             @if index % 2 == 1 { code { (piece) } } @else { (piece) }
         }
     }

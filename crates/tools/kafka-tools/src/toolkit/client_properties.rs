@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use admin::advice;
 use admin::command_config;
 use admin::connection::Connection;
 use admin::output::note;
@@ -58,7 +59,9 @@ pub(crate) fn allow_idempotence(properties: &[(String, String)]) -> bool {
 
 /// Creates a `Connection` that uses the TLS and SASL settings in `properties`.
 pub(crate) fn connection(bootstrap: &str, timeout: Duration, properties: &[(String, String)]) -> Result<Connection> {
-    Connection::to(bootstrap.to_owned(), timeout).with_security(&properties.iter().cloned().collect())
+    Connection::to(bootstrap.to_owned(), timeout)
+        .with_security(&properties.iter().cloned().collect())
+        .inspect(advice::refer_to)
 }
 
 /// Sets the properties that librdkafka knows, except the bootstrap, TLS and SASL properties that [`connection`]

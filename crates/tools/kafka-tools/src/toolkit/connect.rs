@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use admin::advice;
 use admin::command_config;
 use admin::connection::Connection;
 use admin::output::note;
@@ -65,11 +66,13 @@ pub(crate) fn connection_with(options: &Options, old_names: &[&str]) -> Result<C
     let file = options.value(options.given(old_names).next().unwrap_or(COMMAND_CONFIG.name))?;
     let properties = command_config::read(file.map(Path::new))?;
     let connection = Connection::to(bootstrap.to_owned(), timeout_of(&properties)?).with_security(&properties)?;
-    Ok(if to_controllers {
+    let connection = if to_controllers {
         connection.via_controllers()
     } else {
         connection
-    })
+    };
+    advice::refer_to(&connection);
+    Ok(connection)
 }
 
 /// Reads the request timeout. Apart from TLS and SASL, it is the only supported property of Kafka's admin client.

@@ -26,7 +26,7 @@ pub fn change_bucket(
     let leader = BrokerId(request.broker_id);
     check_broker_epoch(image, leader, BrokerEpoch(request.broker_epoch))?;
     if image.level() < Level::BUCKET {
-        let message = "the bucket needs a finished upgrade: run klamm cluster upgrade finish";
+        let message = "the bucket needs a finished upgrade: run `klamm cluster upgrade finish`";
         return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
     }
     let mut decision = Decision::unchanged(ChangeBucketResponse::default());

@@ -23,6 +23,7 @@ pub struct Cause {
     /// The finding in whole sentences.
     pub problem: String,
     /// What to do. Commands and settings stand between backticks.
+    #[serde(serialize_with = "crate::advice::serialize")]
     pub next: &'static str,
     /// The group's offsets in the partitions concerned. `problem` names the first.
     pub partitions: Vec<RecordPlace>,

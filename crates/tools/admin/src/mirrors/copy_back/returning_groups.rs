@@ -11,7 +11,7 @@ use types::ErrorCode;
 use super::groups::{Commits, fetch, fetch_starts};
 use crate::brokers::Brokers;
 use crate::configs::{ConfigResource, ResourceType, describe_each};
-use crate::error_advice::Refusal;
+use crate::error_advice::{Refusal, from_source};
 use crate::groups::{ExpectedIds, SHARE, alter_share_offsets, commit_with_metadata, listed_groups};
 use crate::mirrors::{Call, CheckMirror, Finding, MirrorClient, MirrorStatus, Severity, Sides, State};
 
@@ -87,7 +87,7 @@ impl ReturningGroups {
             .await
         {
             Ok(has_changed) => return Ok(has_changed),
-            Err(error) => error,
+            Err(error) => from_source(error),
         };
         let code = error
             .downcast_ref::<Refusal>()
@@ -217,7 +217,7 @@ async fn differing_settings(sides: &mut Sides, group: &str, is_share: bool) -> V
             if is_share { Severity::Blocking } else { Severity::Note },
             &subject,
             format!("{key} is '{own}' here, and '{other}' on the source"),
-            "make them equal with `klamm config alter group`",
+            "make them equal with `klamm config alter group -b SOURCE:PORT`",
         )),
         None if *is_set => Some(Finding::new(
             Severity::Note,

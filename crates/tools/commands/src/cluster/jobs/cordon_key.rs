@@ -1,5 +1,6 @@
 //! `cordon` and `resume` without a balancer, through `cordoned.log.dirs` (KIP-1066).
 
+use admin::advice::completed;
 use admin::balance::Job;
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
@@ -42,5 +43,7 @@ pub(super) async fn run(job: Job, id: i32, options: &JobOptions) -> Result<()> {
         drain: None,
         balance: None,
     };
-    options.output.write(&report, |report| text::report(job, report))
+    options
+        .output
+        .write(&report, |report| completed(&text::report(job, report)))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use admin::advice::completed;
 use admin::balance::{BalanceClient, BalanceStatus, Job, describe_request, is_passing};
 use admin::brokers::metadata_request;
 use admin::cluster::LeftBehind;
@@ -102,7 +103,7 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
         drain,
         balance: Some(status),
     };
-    output.write(&report, |report| text::report(job, report))?;
+    output.write(&report, |report| completed(&text::report(job, report)))?;
     if let Some(warning) = left.as_ref().and_then(LeftBehind::warning) {
         note(&warning);
     }

@@ -30,7 +30,7 @@ pub(crate) fn record_panel(visit: &Visit, stored: &Stored, readable: &Readable) 
         .option("--offset", record.offset.0)
         .option("--max-messages", 1)
         .options("--isolation-level", isolation)
-        .registry(&visit.viewer);
+        .registry();
     let title = html! { "Partition " (partition) ", offset " (record.offset.0) };
     let shapes = [KEY_AS, VALUE_AS, HEADERS_AS]
         .into_iter()

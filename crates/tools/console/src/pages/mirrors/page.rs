@@ -106,7 +106,8 @@ fn unsupported(visit: &Visit) -> Markup {
             "It runs Apache Kafka, or a release of Klamm without mirrors. It can be a mirror's source: create the mirror "
             "in the Klamm cluster that gets the records, and open the console there."
         }
-        (ui::command(format!("klamm mirror create old --from {} -b KLAMM:9092", visit.viewer.connection.bootstrap())))
+        (ui::command(CommandLine::new(&visit.viewer, ["mirror", "create"]).name("old")
+            .option("--from", visit.viewer.connection.bootstrap()).option("-b", "KLAMM:9092")))
     };
     ui::empty(Icon::Mirrors, "This cluster can't mirror", text)
 }

@@ -1,5 +1,6 @@
 //! A mirror's problems, each with its commands. Their texts may come from the source.
 
+use admin::command_line::HasTarget as _;
 use admin::mirrors::{Finding, FoldedFinding, Severity, fold};
 use maud::{Markup, html};
 
@@ -19,7 +20,7 @@ pub(super) fn card(visit: &Visit, findings: &[Finding]) -> Markup {
     Card::new("Needs care").with(html! {
         ul.problems { @for finding in all.iter().take(PROBLEMS_MAX) { (problem(visit, finding)) } }
         @if all.len() > PROBLEMS_MAX {
-            p.muted { code { "klamm mirror describe" } " shows " (format::exact(all.len() - PROBLEMS_MAX)) " more." }
+            p.muted { (format::prose("`klamm mirror describe`")) " shows " (format::exact(all.len() - PROBLEMS_MAX)) " more." }
         }
     })
 }
@@ -43,18 +44,16 @@ fn problem(visit: &Visit, finding: &FoldedFinding) -> Markup {
 
 /// The next step as a sentence. Its commands name this cluster, because the operator works with two.
 fn hint(visit: &Visit, hint: &str) -> Markup {
-    let cluster = CommandLine::new(&visit.viewer, []).to_string();
+    let target = visit.viewer.target();
+    // Only a command with its arguments gets a button that copies it.
+    let has_arguments = |piece: &str| piece.split(' ').count() > 3;
     html! {
         @for (index, piece) in hint.split('`').enumerate() {
             @if index % 2 == 0 { (format::name(piece)) }
-            @else if is_plain_command(piece) { (ui::command(cluster.replacen("klamm", piece, 1))) }
+            @else if let Some(line) = CommandLine::parse(&target, piece) {
+                @if has_arguments(piece) { (ui::command(line)) } @else { code { (line.to_string()) } }
+            }
             @else { code { (format::name(piece)) } }
         }
     }
-}
-
-/// Whether the command has its arguments, and a shell would run only `klamm`. Other text gets no button that copies it.
-fn is_plain_command(text: &str) -> bool {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || r" -_.:,='\".contains(letter);
-    text.starts_with("klamm ") && text.split(' ').count() > 3 && text.chars().all(is_plain)
 }

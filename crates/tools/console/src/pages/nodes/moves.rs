@@ -20,8 +20,7 @@ pub(super) fn card(at: &Url, snapshot: &Snapshot, status: Option<&BalanceStatus>
         Some(Ok(moves)) => moves,
     };
     if moves.is_empty() {
-        let text =
-            html! { p { "A drain, a balance or " code { "klamm cluster reassign" } " shows its progress here." } };
+        let text = html! { p { "A drain, a balance or " (format::prose("`klamm cluster reassign`")) " shows its progress here." } };
         return card.with(ui::empty(Icon::Transactions, "No partition is moving", text));
     }
     let rows: Vec<_> = moves

@@ -175,7 +175,7 @@ fn shares(at: &Url, snapshot: &Snapshot, id: i32) -> Markup {
     let all = snapshot.topics().iter().map(|topic| Share::of(snapshot, topic, id));
     let mut rows: Vec<Share<'_>> = all.filter(|share| share.replicas > 0).collect();
     if rows.is_empty() {
-        let text = html! { p { "New topics and " code { "klamm cluster balance" } " place replicas here." } };
+        let text = html! { p { "New topics and " (format::prose("`klamm cluster balance`")) " place replicas here." } };
         return ui::empty(Icon::Inbox, "This broker holds no replicas", text);
     }
     let table = Table::new(at, "Replicas by topic", "-size");

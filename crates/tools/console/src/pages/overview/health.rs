@@ -1,9 +1,11 @@
 //! The cluster's health in one sentence, and each problem of `klamm cluster describe` with its commands.
 
 use admin::cluster::{Care, CareKind, ClusterDescription, QuorumState};
+use admin::command_line::Target;
 use maud::{Markup, html};
 
 use super::overload::is_overloaded;
+use crate::command_line::current_target;
 use crate::pages::groups;
 use crate::problem::Problem;
 use crate::sampler::Snapshot;
@@ -207,13 +209,17 @@ pub(super) fn problems(snapshot: &Snapshot) -> Markup {
     let (effects, others): (Vec<&Care>, Vec<&Care>) = rest
         .into_iter()
         .partition(|care| !down.is_empty() && follows_from_down_brokers(care, cluster));
+    let target = Target {
+        servers: snapshot.servers(&cluster.nodes),
+        ..current_target().unwrap_or_default()
+    };
     Card::new("Needs care").with(html! {
         ul.problems {
-            @if !down.is_empty() { (problem(&down, &effects)) }
-            @for care in others.chunks(1).take(PROBLEMS_MAX) { (problem(care, &[])) }
+            @if !down.is_empty() { (problem(&target, &down, &effects)) }
+            @for care in others.chunks(1).take(PROBLEMS_MAX) { (problem(&target, care, &[])) }
         }
         @if others.len() > PROBLEMS_MAX {
-            p.muted { code { "klamm cluster describe" } " shows " (format::exact(others.len() - PROBLEMS_MAX)) " more." }
+            p.muted { (format::prose("`klamm cluster describe`")) " shows " (format::exact(others.len() - PROBLEMS_MAX)) " more." }
         }
     })
 }
@@ -235,7 +241,7 @@ fn follows_from_down_brokers(care: &Care, cluster: &ClusterDescription) -> bool 
 }
 
 /// One entry of the card. The advice for an effect is folded, because it may lose records, and the cause comes first.
-fn problem(causes: &[&Care], effects: &[&Care]) -> Markup {
+fn problem(target: &Target, causes: &[&Care], effects: &[&Care]) -> Markup {
     let worst = causes
         .iter()
         .chain(effects)
@@ -246,9 +252,9 @@ fn problem(causes: &[&Care], effects: &[&Care]) -> Markup {
         li {
             span class=(worst.class()) { (worst.icon()) }
             div {
-                @for care in causes { strong { (statement(care)) } (advice(care)) }
+                @for care in causes { strong { (statement(care)) } (advice(target, care)) }
                 @if !effects.is_empty() { p { "As a result:" } }
-                @for care in effects { details { summary { (statement(care)) } (advice(care)) } }
+                @for care in effects { details { summary { (statement(care)) } (advice(target, care)) } }
             }
         }
     }
@@ -259,9 +265,9 @@ fn statement(care: &Care) -> String {
 }
 
 /// The partitions, and the next step as one sentence with its commands.
-fn advice(care: &Care) -> Markup {
+fn advice(target: &Target, care: &Care) -> Markup {
     let (_, names) = without_names(&care.problem);
-    let next = format::name(&capitalized(&care.next)).into_owned();
+    let next = format::name(&capitalized(&target.complete(&care.next))).into_owned();
     html! {
         @if let Some(names) = names { small.cut title=(format::name(names)) { (format::name(names)) } }
         p {

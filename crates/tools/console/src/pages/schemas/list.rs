@@ -52,7 +52,7 @@ pub(super) fn no_registry() -> Markup {
 }
 
 pub(super) fn no_subjects(visit: &Visit, topic: &str) -> Markup {
-    let register = CommandLine::new(&visit.viewer, ["schema", "register"]).registry(&visit.viewer);
+    let register = CommandLine::new(&visit.viewer, ["schema", "register"]);
     let text = html! {
         p { "A subject appears here when a serializer or a command registers its first schema." }
         (ui::command(register.name(format!("{topic}-value")).name("schema.avsc")))

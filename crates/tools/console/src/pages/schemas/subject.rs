@@ -201,7 +201,7 @@ fn text(visit: &Visit, shown: &Shown) -> Markup {
             }
         }
         @if shown.lines.len() > LINES_MAX { p.muted { "These are the first " (format::exact(LINES_MAX)) " lines. The command shows all." } }
-        (ui::command(command.registry(viewer)))
+        (ui::command(command))
     })
 }
 
