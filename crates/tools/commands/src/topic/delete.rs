@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use admin::brokers::Brokers;
+use admin::command_line::CommandLine;
 use admin::connection::{Cluster, Connection};
 use admin::error_advice::{Refusal, is_refused_with};
 use admin::mirrors::offsets_lost_with;
@@ -28,10 +29,10 @@ pub struct DeleteArgs {
     /// Keep nothing for `klamm topic undelete`. Also erases the topics of this name that are already deleted
     #[arg(long)]
     purge: bool,
-    /// Purge only the topic with this id, if several have had the name
-    #[arg(long, requires = "purge", allow_hyphen_values = true, value_parser = parse_topic_id)]
+    /// Delete or purge only the topic with this id, if several have had the name
+    #[arg(long, allow_hyphen_values = true, value_parser = parse_topic_id)]
     id: Option<TopicId>,
-    /// Don't ask about a topic that is internal, mirrored or too large to keep, or before purging both an existing and a deleted one
+    /// Don't ask about a topic that is internal, mirrored or too large to keep, or before purging an existing one
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -68,7 +69,7 @@ impl DeleteArgs {
             }
         }
         let earlier = self.earlier_to_purge(&mut cluster, &deletions).await?;
-        self.warn(&mut deletions).await?;
+        self.warn(&mut deletions, &earlier).await?;
         let mut done = Vec::new();
         for deletion in deletions {
             match self.delete(&mut cluster, &deletion, &earlier).await {
@@ -107,8 +108,9 @@ impl DeleteArgs {
         Ok(earlier)
     }
 
-    /// Says what is lost with an internal, mirrored or large topic. Asks only on a terminal, so that scripts keep working.
-    async fn warn(&self, deletions: &mut [Deletion]) -> Result<()> {
+    /// Says what is lost with an internal, mirrored, large or purged topic.
+    /// Asks only on a terminal, so that scripts keep working.
+    async fn warn(&self, deletions: &mut [Deletion], earlier: &[DeletedTopic]) -> Result<()> {
         if !self.purge && deletions.iter().any(|deletion| deletion.keep_ms > 0) {
             let silent = check_room(&mut Brokers::reach(&self.connection).await?, deletions).await;
             if !silent.is_empty() {
@@ -127,14 +129,19 @@ impl DeleteArgs {
                 .filter_map(Deletion::room_warning)
                 .map(|text| format!("warning: {text}")),
         );
-        if warnings.is_empty() {
-            return Ok(());
+        if !warnings.is_empty() {
+            note(&warnings.join("\n"));
         }
-        note(&warnings.join("\n"));
-        ensure!(
-            self.yes || ask("Delete anyway?")? != Some(false),
-            "no topic was deleted"
-        );
+        // `earlier_to_purge` has asked about the names that deleted topics have, too.
+        let question = if self.purge && names.iter().any(|name| earlier.iter().all(|it| it.topic != *name)) {
+            let (names, cluster) = (names.join(", "), self.connection.bootstrap());
+            format!("Erase the running topic(s) {names} on {cluster}? This can't be undone.")
+        } else if warnings.is_empty() {
+            return Ok(());
+        } else {
+            "Delete anyway?".to_owned()
+        };
+        ensure!(self.yes || ask(&question)? != Some(false), "no topic was deleted");
         Ok(())
     }
 
@@ -160,11 +167,17 @@ impl DeleteArgs {
         for (deletion, deleted) in done {
             let entry = kept.iter().flatten().find(|it| Some(it.topic_id) == deletion.id);
             let (topic, kept_until_ms) = (deletion.topic, entry.map(|it| it.kept_until_ms));
+            let command = |verb| {
+                CommandLine::new(&self.connection, ["topic", verb])
+                    .name(&topic)
+                    .options("--id", deletion.id)
+            };
+            let (undelete, purge) = (command("undelete"), command("delete").flag("--purge"));
             notes.extend(deleted.then(|| match kept_until_ms.map(utc_text) {
                 Some(time) if !deletion.without_room.is_empty() => format!("Only the logs of {topic} that fit are kept, until {time}."),
                 Some(time) => format!(
                     "The records, configs and groups' offsets of {topic} are kept until {time}, unless a disk needs the space.\n\
-                     `klamm topic undelete {topic}` brings them back, and `klamm topic delete {topic} --purge` erases them."
+                     `{undelete}` brings them back.\n`{purge}` erases them."
                 ),
                 None if kept.is_err() => format!("Couldn't check whether {topic} is kept: see `klamm topic list --deleted`."),
                 None if deletion.has_bucket => format!("This deletion of {topic} can't be undone. The bucket keeps its copy for klamm.bucket.keep.ms."),

@@ -209,7 +209,9 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
     // While the dialog was open, the topic may have been created again, or the way back may have closed.
     let premise = format!("{:?} {} {:?}", deletion.id, deletion.keep_ms, deletion.without_room);
     let effect = loss(&topic, &deletion, records, readers.unwrap_or(0));
-    let command = CommandLine::new(&viewer, ["topic", "delete"]).name(&name);
+    let command = CommandLine::new(&viewer, ["topic", "delete"])
+        .name(&name)
+        .options("--id", deletion.id);
     let plan = Plan::new(effect, command, async move {
         let (mut cluster, timeout_ms) = (viewer.any_broker().await?, viewer.connection.timeout_ms());
         let deleted = deletion.apply(&mut cluster, timeout_ms).await;

@@ -15,6 +15,7 @@ mod idle_memory;
 mod image;
 mod lag_causes;
 pub(crate) mod metrics;
+mod pasted_commands;
 mod questions;
 mod queue_commands;
 mod reassign_tool;

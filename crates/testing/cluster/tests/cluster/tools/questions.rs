@@ -64,4 +64,8 @@ fn a_topic_that_is_created_again_during_the_question_keeps_its_records() {
     assert!(outdated.success());
     assert_eq!(records().trim(), "newest");
     assert_eq!(run(&["topic", "list", "--deleted", "-o", "json"]).trim(), "[]");
+
+    // A purge of a running topic asks, too.
+    let purge = ["topic", "delete", "t", "--purge", "--timeout=60s"];
+    assert!(confirm_after(&cluster, &purge, || assert_eq!(records().trim(), "newest")).success());
 }
