@@ -34,7 +34,10 @@ const LEVELS: &[(&str, &str)] = &[
         "0.4",
         "failover from silent and slow paths between hosts, pins for reassigned partitions, mirrored share groups, restore points at a stop, the schema registry, undo, and the list of events",
     ),
-    ("0.5", "links from undeleted and rescued topics to their predecessors"),
+    (
+        "0.5",
+        "transactions, offsets, share groups and mirrors that follow an undelete or a rescue, and schema ids that outlast their topic",
+    ),
 ];
 
 /// A version number for the formats that nodes write: metadata records, calls between nodes and files on disk.

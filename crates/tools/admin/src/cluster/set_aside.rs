@@ -66,7 +66,7 @@ fn care_for_kept(cluster: &ClusterDescription, logs: &[&AsideLog]) -> Vec<Care> 
         let name = shell::name(topic);
         // Logs of another topic with this name may be set aside before the command is run.
         let which = match distinct(&logs, |log| log.topic_id.as_deref()).as_slice() {
-            [None] => name,
+            [None] => name.clone(),
             [Some(id)] => format!("{name} --id {}", shell::name(id)),
             _ => format!("{name} --id ID"),
         };
@@ -77,7 +77,7 @@ fn care_for_kept(cluster: &ClusterDescription, logs: &[&AsideLog]) -> Vec<Care> 
                     "rescue {which} --as {}",
                     shell::name(&format!("{topic}-rescued"))
                 )),
-                command(&format!("rescue {which} --replace"))
+                command(&format!("rescue {name} --replace"))
             )
         } else {
             format!("{} takes them back", command(&format!("rescue {which}")))

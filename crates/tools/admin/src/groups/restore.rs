@@ -82,7 +82,11 @@ pub async fn restore_offsets(brokers: &mut Brokers, deleted: TopicId) -> Result<
                 Err(error) => break Err(error),
             }
         };
-        let advice = format!("see `klamm group undo GROUP --at {}`", utc_text(deleted_ms));
+        let advice = format!(
+            "see `klamm group undo {} --at {}`",
+            types::shell::name(&group),
+            utc_text(deleted_ms)
+        );
         let problem = outcome.err().map(|error| format!("{error:#}; {advice}"));
         restored.push(RestoredGroup {
             group,

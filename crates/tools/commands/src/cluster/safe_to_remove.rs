@@ -1,12 +1,15 @@
 //! `klamm cluster safe-to-remove`: checks that the cluster no longer needs some nodes, before it is scaled down.
 
+use std::collections::BTreeMap;
+
 use admin::advice::completed;
 use admin::balance::{BalanceStatus, NoBalancer, describe_request, status_in};
+use admin::brokers::Brokers;
 use admin::cluster::{LeftBehind, NodeDescription, ask_findings, reach_quorum};
 use admin::connection::Connection;
 use admin::output::Output;
 use admin::quorum::QuorumReplica;
-use admin::topics::{TopicDescription, describe_topics};
+use admin::topics::{TopicDescription, describe_topics, last_kept_logs};
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
@@ -21,6 +24,9 @@ pub struct SafeToRemoveArgs {
     /// The nodes only give up their broker role, and stay as controllers
     #[arg(long)]
     keep_vote: bool,
+    /// Accept that deleted topics whose last logs are on these nodes can't be undeleted
+    #[arg(long)]
+    ignore_deleted_topics: bool,
     #[command(flatten)]
     connection: Connection,
     #[command(flatten)]
@@ -47,6 +53,8 @@ struct Duties {
     quorum: Vec<QuorumReplica>,
     /// The brokers among the leaving nodes.
     brokers: Vec<NodeDescription>,
+    /// The leaving brokers with the last logs of deleted topics.
+    last_kept: BTreeMap<i32, String>,
     /// `None` without a balancer. Brokers have no modes then.
     balance: Option<BalanceStatus>,
     /// What the answering broker's metadata can't prove.
@@ -82,7 +90,12 @@ impl SafeToRemoveArgs {
             Err(error) if error.is::<NoBalancer>() => None,
             status => Some(status?),
         };
+        let mut last_kept = BTreeMap::new();
+        if !self.ignore_deleted_topics {
+            last_kept = last_kept_logs(&mut Brokers::reach(&self.connection).await?, &self.nodes).await;
+        }
         Ok(Duties {
+            last_kept,
             topics: describe_topics(&mut cluster, &[]).await?,
             brokers: ask_findings(&self.connection, &mut cluster, |id| self.nodes.contains(&id)).await?,
             view: quorum.view.of_all_topics(),
@@ -107,6 +120,9 @@ impl Duties {
             check.fail(format!("it can still get replicas: {drain}"));
         } else if let Some(broker) = broker {
             warning = check_left_behind(broker, &mut check);
+        }
+        if let Some(kept) = self.last_kept.get(&node) {
+            check.fail(completed(&format!("{kept}. --ignore-deleted-topics accepts this")));
         }
         let places: Vec<&QuorumReplica> = self.quorum.iter().filter(|place| place.node == node).collect();
         if !keeps_vote && places.iter().any(|place| place.role.votes()) {

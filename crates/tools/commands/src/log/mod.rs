@@ -9,3 +9,4 @@ mod set_aside;
 mod skip;
 
 pub use log_command::LogCommand;
+pub(crate) use set_aside::aside_logs;

@@ -269,8 +269,11 @@ impl RescueArgs {
             &format!("no log of partition {} is set aside", join_ids(&steps.missing)),
         );
         remark(
-            rescue.namesake.is_some() && self.id.is_none(),
-            "a partition keeps its present log if that is longer",
+            rescue.namesake.is_some(),
+            match self.id {
+                Some(_) => "where the logs of this id have records, those of another id stay aside, also longer ones",
+                None => "a partition keeps its present log if that is longer",
+            },
         );
         remark(
             *name != rescue.source,

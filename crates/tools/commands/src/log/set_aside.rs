@@ -15,7 +15,7 @@ use wire::OwnCall as _;
 const PATHS_PER_CALL: usize = 16;
 
 /// The set-aside logs of all running brokers.
-pub(super) async fn aside_logs(brokers: &mut Brokers) -> Result<Vec<AsideLog>> {
+pub(crate) async fn aside_logs(brokers: &mut Brokers) -> Result<Vec<AsideLog>> {
     Ok(search(brokers).await?.0)
 }
 

@@ -1,6 +1,7 @@
 //! `klamm topic delete`.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
@@ -13,9 +14,14 @@ use admin::topics::{DeletedTopic, Deletion, check_room, deleted_topics, deletion
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
+use tokio::time::timeout;
 use types::{ErrorCode, TopicId};
 
+use crate::log::aside_logs;
 use crate::question::{ask, confirm};
+
+/// A broker that hangs delays the end of a purge by at most this time.
+const SEARCH_WITHIN: Duration = Duration::from_secs(3);
 
 /// `klamm topic delete`.
 #[derive(Debug, Args)]
@@ -83,6 +89,9 @@ impl DeleteArgs {
         }
         if !done.is_empty() {
             self.report(&mut cluster, done).await?;
+        }
+        if self.purge {
+            self.name_logs_that_stay().await;
         }
         ensure!(failures.is_empty(), failures.join("\n"));
         Ok(())
@@ -158,6 +167,27 @@ impl DeleteArgs {
             deleted.purge(cluster).await?;
         }
         Ok(())
+    }
+
+    /// A purge doesn't reach the logs of this name that are set aside, such as those of a replaced topic.
+    async fn name_logs_that_stay(&self) {
+        let search = async { aside_logs(&mut Brokers::reach(&self.connection).await?).await };
+        let Ok(Ok(logs)) = timeout(SEARCH_WITHIN, search).await else {
+            return note(
+                "note: couldn't check for logs that are set aside, which a purge doesn't erase: see `klamm log list`",
+            );
+        };
+        let staying = logs
+            .iter()
+            .filter(|log| log.size_bytes > 0 && self.names.contains(&log.topic));
+        for (topic, id) in BTreeSet::from_iter(staying.map(|log| (&log.topic, log.id_text()))) {
+            let discard = CommandLine::new(&self.connection, ["log", "discard"])
+                .name(topic)
+                .option("--id", id);
+            note(&format!(
+                "warning: records of {topic} are still on the disks, in logs that are set aside. `{discard}` erases them."
+            ));
+        }
     }
 
     /// What is kept goes to standard error, so that the table stays as scripts know it.

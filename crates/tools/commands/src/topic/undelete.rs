@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use admin::brokers::Brokers;
+use admin::command_line::CommandLine;
 use admin::connection::Connection;
 use admin::output::{Output, note, table};
 use admin::pair::parse_config;
@@ -123,9 +124,14 @@ impl UndeleteArgs {
             note(&line);
         }
         if let Some(id) = &undeletion.plan.replaced_id {
+            let logs = |verb| {
+                CommandLine::new(&self.connection, ["log", verb])
+                    .name(name)
+                    .option("--id", id)
+            };
+            let (rescue, discard) = (logs("rescue").option("--as", format!("{name}-new")), logs("discard"));
             note(&format!(
-                "Setting the newer topic {name} aside. `klamm log rescue {name} --id {id} --as {name}-new` takes its records back, \
-                 and `klamm log discard {name} --id {id}` deletes them."
+                "Setting the newer topic {name} aside. `{rescue}` takes its records back, and `{discard}` deletes them."
             ));
         }
         let done = undeletion.apply(brokers, accepted).await?;

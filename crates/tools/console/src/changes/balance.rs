@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use admin::balance::{BalanceStatus, Job, describe_request, status_in};
 use admin::cluster::LeftBehind;
+use admin::topics::last_kept_logs;
 use maud::{Markup, Render as _, html};
 use wire::messages::DescribeClusterRequest;
 
@@ -77,13 +78,23 @@ async fn plan(visit: &Visit, form: &Form<'_>, job: Job) -> Result<Plan, Hold> {
     {
         return Err(Hold::Invalid(capitalized(&obstacle)));
     }
+    let last_kept = match job {
+        Job::Drain { broker, .. } => last_kept_logs(&mut *viewer.brokers().await?, &[broker])
+            .await
+            .remove(&broker),
+        _ => None,
+    };
+    let shown = html! {
+        (effect(job, &plan))
+        @if let Some(kept) = last_kept { (warning(format::prose(&capitalized(&kept)))) }
+    };
     let apply = async move {
         call(&viewer, job.request(), "Alter").await?;
         Ok(Done::here(notice(job)))
     };
     // A drain can't be taken back, so it starts only with the target and the options that the preview has shown.
     let premise = matches!(job, Job::Drain { .. }).then(|| job.effect());
-    Ok(Plan::new(effect(job, &plan), command(&visit.viewer, job), apply).resting_on(premise))
+    Ok(Plan::new(shown, command(&visit.viewer, job), apply).resting_on(premise))
 }
 
 async fn call(viewer: &Viewer, request: DescribeClusterRequest, operation: &str) -> Answer<BalanceStatus> {

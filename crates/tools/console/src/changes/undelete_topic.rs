@@ -97,6 +97,12 @@ async fn plan(visit: &Visit, form: &Form<'_>, name: &str, doubts: &mut Doubts) -
         undeletion.plan.replaced_id.clone(),
         read_acls(&mut brokers, name).await?,
     );
+    let rescue = replaced.as_ref().map(|id| {
+        CommandLine::new(&viewer, ["log", "rescue"])
+            .name(name)
+            .option("--id", id)
+            .option("--as", format!("{name}-new"))
+    });
     let effect = html! {
         p {
             "Brings back " (format::plural(deleted.partitions, "partition")) " as " strong { (format::name(name)) }
@@ -104,8 +110,8 @@ async fn plan(visit: &Visit, form: &Form<'_>, name: &str, doubts: &mut Doubts) -
             ". First stop its clients, and any topic operator that would delete it again."
         }
         p.lines { (undeletion.plan.lines().join("\n")) }
-        @if replaced.is_some() {
-            (warning(format::prose("The newer topic is set aside. `klamm log rescue --as` takes its records back.")))
+        @if let Some(rescue) = rescue {
+            (warning(format::prose(&format!("The newer topic is set aside. `{rescue}` takes its records back."))))
         }
         @if !risks.is_empty() { (warning(html! { p.lines { (risks) } })) }
         @if let Some(acls) = &acls { (readers(acls)) }

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use admin::advice::completed;
 use admin::balance::{BalanceClient, BalanceStatus, Job, describe_request, is_passing};
-use admin::brokers::metadata_request;
+use admin::brokers::{Brokers, metadata_request};
 use admin::cluster::LeftBehind;
 use admin::connection::Cluster;
 use admin::groups::TopicPartition;
 use admin::output::note;
 use admin::partitions::replicas_of;
 use admin::stop_signal::StopSignal;
+use admin::topics::last_kept_logs;
 use anyhow::{Result, bail, ensure};
 use serde::Serialize;
 
@@ -60,6 +61,13 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
     // A command that waits also waits for the logs whose check is pending.
     let blocking = left.as_ref().filter(|left| wait.no_wait || !left.logs.is_empty());
     check_removal(job, blocking, "nothing was changed")?;
+    if let Job::Drain { broker, .. } = job
+        && let Ok(mut brokers) = Brokers::reach(&options.connection).await
+    {
+        for kept in last_kept_logs(&mut brokers, &[broker]).await.values() {
+            note(&format!("warning: {kept}"));
+        }
+    }
     let listed = job
         .broker()
         .filter(|_| matches!(job, Job::Drain { .. }) && output.is_json());
