@@ -24,20 +24,27 @@ use crate::relay::OnRefusal;
 use crate::schemas::{URL, is_registry_key, name_registry, registry_properties};
 use crate::size::parse_milliseconds;
 
+// A script may append these options to a printed command that has them already. The last one counts.
 #[derive(Debug, Args)]
 struct ConnectionOptions {
     /// Bootstrap servers, separated by commas [default: $KLAMM_BOOTSTRAP, those in --command-config or the profile, or
     /// 127.0.0.1:9092]
-    #[arg(short = 'b', long = "bootstrap-server", value_name = "HOST:PORT,…")]
+    #[arg(
+        short = 'b',
+        long = "bootstrap-server",
+        value_name = "HOST:PORT,…",
+        overrides_with = "bootstrap_server"
+    )]
     bootstrap_server: Option<String>,
     /// How long to wait for an answer: milliseconds, or with a unit as in 5s
     #[arg(long, value_name = "TIME", default_value = "10000", value_parser = parse_milliseconds)]
     timeout: u32,
     /// Properties of a Kafka client, with its settings for TLS and SASL
     #[arg(long, value_name = "FILE", env = command_config::VARIABLE, hide_env_values = true, value_parser = CommandConfig::parse)]
+    #[arg(overrides_with = "command_config")]
     command_config: Option<CommandConfig>,
     /// A profile of `klamm profile`, or '' for none [default: the chosen one, if nothing else names an address]
-    #[arg(long, value_name = "NAME", env = profiles::VARIABLE, hide_env_values = true)]
+    #[arg(long, value_name = "NAME", env = profiles::VARIABLE, hide_env_values = true, overrides_with = "profile")]
     profile: Option<String>,
 }
 

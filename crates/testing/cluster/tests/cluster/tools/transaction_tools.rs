@@ -150,8 +150,7 @@ fn klamms_own_command_aborts_by_id_and_writes_a_marker_only_for_a_hanging_transa
         Ok(klamm("find-hanging")?.get(2).cloned())
     })
     .unwrap();
-    let abort = advice.split_once("klamm transaction ").unwrap().1;
-    klamm(abort.split_once(" -b ").unwrap().0).unwrap();
+    klamm(advice.split_once("klamm transaction ").unwrap().1).unwrap();
     assert_eq!(klamm("find-hanging -o json").unwrap(), ["[]"]);
     assert_eq!(last(), ["kept"], "markers and aborted records don't count");
 }
