@@ -97,6 +97,16 @@ fn new(severity: MirrorSeverity, texts: [&dyn Display; 3]) -> MirrorFinding {
     }
 }
 
+/// The command that deletes this cluster's topic, between backticks.
+#[must_use]
+pub fn deletion(topic: &str, id: Option<types::TopicId>) -> String {
+    let name = types::shell::name(topic);
+    match id {
+        Some(id) => format!("`klamm topic delete {name} --id={id}`"),
+        None => format!("`klamm topic delete {name}`"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

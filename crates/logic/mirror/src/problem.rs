@@ -3,7 +3,7 @@
 use metadata::proto::MirrorFinding;
 use records::BatchError;
 use thiserror::Error;
-use types::{ErrorCode, Offset, shell};
+use types::{ErrorCode, Offset};
 
 use crate::finding::{blocking, waiting};
 
@@ -82,6 +82,12 @@ impl Problem {
     /// The problem of a partition, with the next step.
     #[must_use]
     pub fn finding(&self, mirror: &str, topic: &str, partition: i32) -> MirrorFinding {
+        self.finding_for(mirror, topic, None, partition)
+    }
+
+    /// Like [`Self::finding`]. With the id of this cluster's topic, a suggested deletion can't hit a later one.
+    #[must_use]
+    pub fn finding_for(&self, mirror: &str, topic: &str, id: Option<types::TopicId>, partition: i32) -> MirrorFinding {
         let subject = format!("partition {topic}-{partition}");
         if !self.is_failure() {
             let is_unchecked = !matches!(self, Self::Local(_));
@@ -92,7 +98,7 @@ impl Problem {
         }
         let which = format!("{mirror} --topics '{}'", regex::escape(topic));
         let keep = format!("`klamm mirror stop {which} --force` keeps the records here");
-        let anew = format!("`klamm topic delete {}`", shell::name(topic));
+        let anew = crate::finding::deletion(topic, id);
         let hint = match self {
             Self::Refused(_) => "give the mirror's user Read on the topic, on the source".to_owned(),
             Self::Deleted => format!("{keep}, and {anew} deletes them"),

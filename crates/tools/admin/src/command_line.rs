@@ -209,7 +209,10 @@ impl CommandLine {
         let file = target.file.filter(|it| !(is_kafkas && it.is_empty()));
         let file = file.or_else(|| (target.is_secured && profile.is_none()).then(|| ANY_FILE.to_owned()));
         let file = file.filter(|_| !line.has("--command-config"));
-        line.options("--profile", profile).options("--command-config", file)
+        // Without quotes, an empty value also works in a script that splits the line at spaces.
+        let line = line.flag_if("--profile=", profile.as_deref() == Some(""));
+        line.options("--profile", profile.filter(|it| !it.is_empty()))
+            .options("--command-config", file)
     }
 }
 

@@ -299,7 +299,7 @@ mod tests {
         connection.command_config = Some(CommandConfig::parse(path).unwrap());
         assert_eq!(
             line(connection),
-            format!("klamm top -b x:1 --profile '' --command-config '{path}'")
+            format!("klamm top -b x:1 --profile= --command-config '{path}'")
         );
     }
 

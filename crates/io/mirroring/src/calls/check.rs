@@ -230,9 +230,11 @@ impl Comparison {
                     }
                     Err(problem) if state.is_stopped() => self.findings.push(MirrorFinding {
                         is_unchecked: true,
-                        ..problem.finding(mirror, name, index.0)
+                        ..problem.finding_for(mirror, name, Some(topic.id), index.0)
                     }),
-                    Err(problem) => self.findings.push(problem.finding(mirror, name, index.0)),
+                    Err(problem) => self
+                        .findings
+                        .push(problem.finding_for(mirror, name, Some(topic.id), index.0)),
                 }
             }
         }

@@ -270,9 +270,9 @@ impl Led {
             size_bytes: log.size_bytes,
             bytes_left: left.try_into().unwrap_or(u64::MAX),
             is_following: following.is_following() && log.is_leader,
-            problem: following
-                .problem()
-                .map(|problem| problem.finding(&self.topic.mirror, topic, partition)),
+            problem: following.problem().map(|problem| {
+                problem.finding_for(&self.topic.mirror, topic, Some(self.partition.id().topic_id), partition)
+            }),
             records_after_stop: state.records_after_stop,
             uncounted: state.uncounted.clone(),
             skipped: stored.and_then(|topic| topic.skipped_in(self.name.partition)),

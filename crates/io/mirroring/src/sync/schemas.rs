@@ -81,7 +81,8 @@ async fn unserved(mirrors: &Mirrors, source: &Source) -> Vec<MirrorFinding> {
         }
         Err(why) => vec![unchecked(
             REGISTRY,
-            why,
+            // The registry's advice is for a topic of its own. This one gets its configuration from the source.
+            why.to_string().split("; run ").next().unwrap_or_default(),
             format!("the mirror's setting {IGNORE_KEY}=.* skips this check"),
         )],
     }

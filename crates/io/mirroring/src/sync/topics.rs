@@ -8,7 +8,7 @@ use metadata::proto::{CopiedTopic, CopyTopics, Mirror, MirrorCut, MirrorFinding,
 use metadata::schemas::{OWNED_KEY, SCHEMAS_TOPIC, has_registry};
 use mirror::finding::{blocking, note, unchecked};
 use mirror::{Pattern, SourceMetadata, SourceTopic, Standing, config_changes, settle_schema_keys};
-use types::{ErrorCode, TopicName, shell};
+use types::{ErrorCode, TopicName};
 
 use super::schemas::{needs_schemas, store_need};
 use super::successors::{check_successors, followed_predecessor};
@@ -75,7 +75,14 @@ impl TopicPlan {
                 standing == Standing::Running || (settings.takes_topic(name) && standing != Standing::Idle);
             match topic {
                 _ if !is_allowed || !takes(name, &standing) => {}
-                Ok(topic) => match obstacle(mirror, name, topic, &standing, adopts) {
+                Ok(topic) => match obstacle(
+                    mirror,
+                    name,
+                    image.topic(name).map(|own| own.id),
+                    topic,
+                    &standing,
+                    adopts,
+                ) {
                     Some(finding) => plan.findings.push(finding),
                     None => _ = chosen.insert(name.as_str(), (topic, standing)),
                 },
@@ -204,7 +211,14 @@ impl TopicPlan {
 }
 
 /// Why a selected topic isn't copied.
-fn obstacle(mirror: &str, name: &str, topic: &SourceTopic, standing: &Standing, adopts: bool) -> Option<MirrorFinding> {
+fn obstacle(
+    mirror: &str,
+    name: &str,
+    own: Option<types::TopicId>,
+    topic: &SourceTopic,
+    standing: &Standing,
+    adopts: bool,
+) -> Option<MirrorFinding> {
     let (subject, follow) = (
         format!("topic {name}"),
         format!(
@@ -226,10 +240,7 @@ fn obstacle(mirror: &str, name: &str, topic: &SourceTopic, standing: &Standing, 
         Standing::Unrelated => blocking(
             subject,
             "another topic of this name exists here. A client may have created it",
-            format!(
-                "`klamm topic delete {}` frees the name, and {EXCLUDE}",
-                shell::name(name)
-            ),
+            format!("{} frees the name, and {EXCLUDE}", mirror::finding::deletion(name, own)),
         ),
         Standing::OfMirror(other) => blocking(subject, format!("mirror {other} copies a topic of this name"), EXCLUDE),
         _ if topic.is_read_denied => refused(name, ErrorCode::TopicAuthorizationFailed),

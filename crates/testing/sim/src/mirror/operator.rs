@@ -205,7 +205,7 @@ impl Operator {
         if plan
             .findings
             .iter()
-            .any(|it| it.hint.starts_with(&format!("after `klamm topic delete {TABLE}`")))
+            .any(|it| it.hint.starts_with(&format!("after `klamm topic delete {TABLE}")))
         {
             sites.count(self.site, "topic copied anew");
             return sites.delete_topic(self.site, Place::Table);

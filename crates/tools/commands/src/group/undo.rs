@@ -100,8 +100,10 @@ impl UndoHint {
         {
             let group = shell::name(&self.group);
             let (until, at) = (utc_text(change.deadline_ms), utc_text(change.time_ms));
+            let command = admin::advice::completed(&format!("`klamm group undo {group} --at {at} --execute`"));
             note(&format!(
-                "to take this back until {until}: `klamm group undo {group} --at {at} --execute`"
+                "to take this back until {until}: {}",
+                command.trim_matches('`')
             ));
         }
     }

@@ -131,7 +131,7 @@ fn records_transactions_offsets_and_acls_move_from_a_secured_source() {
     assert_eq!(new.committed("billing", ORDERS), 5);
     assert_eq!(new.run("acl list app"), old.run("acl list app"));
     for node in new.0.nodes().iter().chain(old.0.nodes()) {
-        let shown = node.log() + &node.http_get("/metrics").unwrap().1;
+        let shown = node.log() + &node.http_get("metrics").unwrap().1;
         assert!(!SECRETS.iter().any(|secret| shown.contains(secret)), "{shown}");
     }
 }

@@ -18,7 +18,7 @@ fn a_pasted_command_means_the_same_cluster_and_topic() {
         let mut bash = Command::new("bash");
         bash.args(["-c", &format!("klamm() {{ \"$0\" \"$@\" 2>&1; }}; {line}")])
             .arg(klamm_binary().unwrap());
-        bash.env_remove("KLAMM_BOOTSTRAP")
+        bash.env_clear()
             .env("XDG_CONFIG_HOME", home.path())
             .current_dir(home.path());
         String::from_utf8(bash.output().unwrap().stdout).unwrap()
@@ -67,7 +67,7 @@ fn a_pasted_command_means_the_same_cluster_and_topic() {
     let refusal = shell(&format!(
         "klamm consume orders --share --group='-a b' --from-beginning --profile '' -X bootstrap.servers={address} {login}"
     ));
-    let end = format!("--execute -b {address} --profile '' --command-config FILE -- '-a b'");
+    let end = format!("--execute -b {address} --profile= --command-config FILE -- '-a b'");
     assert!(command_with(&refusal, "reset-offsets").ends_with(&end), "{refusal}");
 
     let record = "see `klamm topic list`";

@@ -271,7 +271,7 @@ fn a_failing_record_that_fills_the_window_needs_care() {
     // At the delivery limit, the partition stays loaded without a member.
     run(&cluster, &format!("{TAKE} --acknowledge release -n 5"));
     assert_eq!(cluster.describe().unwrap()["needsCare"][0]["kind"], "queueBlocked");
-    let (_, metrics) = cluster.node(1).unwrap().http_get("/metrics").unwrap();
+    let (_, metrics) = cluster.node(1).unwrap().http_get("metrics").unwrap();
     let series = r#"klamm_share_group_blocked_records{group="workers",topic="jobs",partition="1"} 100"#;
     assert!(metrics.contains(series), "{metrics}");
     run(&cluster, &format!("{TAKE} -n 1"));
