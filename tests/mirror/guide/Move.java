@@ -192,6 +192,8 @@ final class Move {
         }
         shell.refused(check, "later-0");
         shell.run("klamm topic delete later");
+        // Otherwise copy-back would refuse to leave this topic behind.
+        kafka.admin().deleteTopics(List.of("later")).all().get();
     }
 
     private void goBack() throws Exception {

@@ -1,6 +1,6 @@
 //! Keeps an id from being given again after `_schemas` has lost it (SCH-1).
 //!
-//! The metadata has a copy of the highest id. If the log is behind that copy, for whatever reason, the next write leaves
+//! The metadata has a copy of the highest id. If the log is behind that copy, for whatever reason, the leader leaves
 //! a gap above it. An id is copied after its commit, so a failed registration uses up none.
 
 use std::sync::{Arc, Weak};
@@ -10,9 +10,10 @@ use metadata::MetadataImage;
 use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::{KeptTopic, StoreSchemaIdRequest};
+use metadata::schemas::is_registrys;
 use replicas::{BrokerShared, ControllerClient};
 use subjects::{Loss, Record, State, TOPIC};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use types::{ErrorCode, TopicId};
 
 use crate::shard::Shard;
@@ -39,11 +40,32 @@ pub(crate) async fn store(image: &MetadataImage, controllers: &ControllerClient,
 
 /// Stores the ids that a mirror, another registry or an earlier release has written, until the shard ends.
 pub(crate) async fn keep_storing(shard: Weak<Shard>, shared: Arc<BrokerShared>, controllers: Arc<ControllerClient>) {
-    let highest_id = || Some(shard.upgrade()?.latest().state.highest_id());
-    while let Some(id) = highest_id() {
-        let _ = store(&shared.image.load_full(), &controllers, id).await;
+    while let Some(shard) = shard.upgrade() {
+        let highest_id = shard.latest().state.highest_id();
+        // The next round repeats what fails.
+        let _ = timeout(CONTROLLER_WAIT, leave_gap(shard, &shared)).await;
+        let _ = store(&shared.image.load_full(), &controllers, highest_id).await;
         sleep(COPY_INTERVAL).await;
     }
+}
+
+/// Writes a missing gap without waiting for a client, so that a mirror of this cluster copies it.
+async fn leave_gap(shard: Arc<Shard>, shared: &BrokerShared) -> Result<(), ErrorCode> {
+    let (image, topic) = (shared.image.load_full(), shard.id.topic_id);
+    // After a failover, a record that no client has asked for would stand in the way back.
+    let may_write = image.level() >= Level::RECOVERY
+        && is_registrys(&image, TOPIC)
+        && image
+            .mirror_topic(topic)
+            .is_none_or(|it| it.is_stopped() && !it.is_forced());
+    if may_write && missing_gap(&image, topic, &shard.latest().state).is_some() {
+        let _turn = shard.writing.lock().await;
+        let newest = shard.up_to(shard.status()?.log_end_offset).await?;
+        if let Some(gap) = missing_gap(&image, topic, &newest.state) {
+            shard.write(newest.end, vec![gap], shared.clock.now()).await?;
+        }
+    }
+    Ok(())
 }
 
 /// The record that must precede the next write to `topic`, if records or clients may have ids that `state` lacks.

@@ -1,6 +1,7 @@
 //! Decides whether a restore would lock the operator out. Without a seal key, a restore point has no SCRAM users.
 
-use std::net::Ipv4Addr;
+use core::net::{IpAddr, Ipv4Addr};
+use std::collections::BTreeSet;
 
 use access::{Action, Operation, Principal, Requester, Resource, StandardAuthorizer};
 use config::ServerConfig;
@@ -17,10 +18,18 @@ pub fn locked_out_admin<'a>(
     node: &ServerConfig,
     authorizer: Option<&StandardAuthorizer>,
 ) -> Option<&'a str> {
-    let is_admin = |name: &str| {
+    let on_cluster = lost
+        .acls()
+        .iter()
+        .filter(|acl| acl.resource_type == Resource::CLUSTER.resource_type);
+    let mut hosts: BTreeSet<IpAddr> = on_cluster
+        .filter_map(|acl| acl.host.split('/').next()?.parse().ok())
+        .collect();
+    hosts.insert(Ipv4Addr::UNSPECIFIED.into());
+    let is_admin_at = |name: &str, host| {
         let requester = Requester {
             principal: &Principal { name: name.to_owned() },
-            host: Ipv4Addr::UNSPECIFIED.into(),
+            host,
         };
         let action = Action {
             operation: Operation::Alter,
@@ -28,6 +37,7 @@ pub fn locked_out_admin<'a>(
         };
         authorizer.is_none_or(|it| it.decide(lost.acls(), requester, action).is_allowed())
     };
+    let is_admin = |name: &str| hosts.iter().any(|host| is_admin_at(name, *host));
     let mut first_users = node.security.first_users.iter();
     let has_admin = first_users.any(|user| is_admin(&user.name) && may_offer(node, Some(user.mechanism)));
     if has_admin || !may_offer(node, None) {

@@ -78,6 +78,13 @@ impl SourceMetadata {
         let (mut newest_lost, mut oldest_kept, mut has_failed_over) = (None, i64::MAX, false);
         for (topic, state) in image.topics_of_mirror(mirror) {
             let found = self.topics.get(topic.name.as_str());
+            // Following one rescued topic must not vouch for the ACLs of the others.
+            let is_rescued = |found: &SourceTopic| {
+                found.succeeds(&state.source_topic_id) && !found.ancestry.undeleted.contains(&state.source_topic_id)
+            };
+            if !state.is_stopped() && matches!(found, Some(Ok(found)) if is_rescued(found)) {
+                return true;
+            }
             // Without topic ids, only the logs tell a new topic from the old one.
             let is_replaced = state.source_topic_id.is_empty() && !state.diverged.is_empty();
             if !is_replaced && matches!(found, Some(Ok(found)) if image.has_same_origin(topic.id, &found.id)) {

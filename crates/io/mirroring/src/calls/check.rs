@@ -51,6 +51,7 @@ pub(super) async fn check(asked: &Asked<'_>, call: &CheckMirror) -> Result<Mirro
     } else {
         let mut findings = check_move(asked.mirrors, &setup, &call.groups).await?;
         findings.extend(find_leftovers(asked.mirrors, &setup, &asked.topics).await?);
+        findings.extend(check_schemas(asked.mirrors, &setup).await?);
         findings
     };
     let topics = names(&asked.selected());

@@ -47,7 +47,7 @@ pub(crate) async fn check_schemas(mirrors: &Mirrors, setup: &Setup) -> Result<Ve
     let mut topics = all.topics.values().flatten();
     let is_related = topics.any(|topic| Standing::of(&image, mirror, SCHEMAS_TOPIC, topic) == Standing::Related);
     let subject = format!("topic {SCHEMAS_TOPIC}");
-    let hint = "start it too. If no copied record needs it, add it to the mirror's topics.exclude";
+    let hint = "start it too. If you import its schemas, or no copied record needs them, add it to the mirror's topics.exclude";
     Ok(vec![if is_related {
         note(subject, "the source's new schemas aren't copied", hint)
     } else {

@@ -46,6 +46,22 @@ impl Request<'_> {
         serde_json::from_str(body).ok().map(|Registered { id }| id)
     }
 
+    /// Whether the request begins an import, or brings its own id. The registry then chooses none.
+    pub fn is_import(&self) -> bool {
+        #[derive(Deserialize)]
+        struct Body {
+            id: Option<i32>,
+            mode: Option<String>,
+        }
+        let Ok(Body { id, mode }) = serde_json::from_slice(self.body) else {
+            return false;
+        };
+        match self.method {
+            "PUT" => mode.is_some_and(|mode| mode.eq_ignore_ascii_case("IMPORT")),
+            _ => id.is_some_and(|id| id > 0),
+        }
+    }
+
     fn segments(&self) -> Vec<&str> {
         let path = self.path.trim_matches('/');
         path.strip_prefix("contexts/./")

@@ -6,6 +6,7 @@ use metadata::proto::control_response::Response;
 use metadata::proto::set_aside_call::Call;
 use metadata::proto::{Message, RescueTopicRequest, SetAsideCall, SetAsideReply};
 use metadata::record::uuid_from;
+use metadata::schemas::{SCHEMAS_TOPIC, has_registry};
 use replicas::RescueError;
 use types::{ErrorCode, MetadataOffset, TopicId, TopicName};
 use wire::OwnCall as _;
@@ -78,6 +79,9 @@ pub(super) async fn wait_for_metadata(broker: &BrokerContext, offset: MetadataOf
 fn completed(broker: &BrokerContext, mut request: RescueTopicRequest) -> RescueTopicRequest {
     let internal = auto_create::item(broker, &TopicName::new(&request.name)).configs;
     request.configs.extend(internal);
+    if request.name == SCHEMAS_TOPIC && has_registry(&broker.shared.image.load()) {
+        request.configs.push(coordinators::setting("cleanup.policy", "compact"));
+    }
     request
 }
 
