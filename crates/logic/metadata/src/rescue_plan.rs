@@ -74,7 +74,7 @@ impl Candidate {
     }
 
     /// Whether the log belonged to the topic that `--replace` has set aside.
-    fn was_served(&self) -> bool {
+    pub fn was_served(&self) -> bool {
         AsideCause::parse(&self.log.reason) == AsideCause::TopicReplaced
     }
 
@@ -129,6 +129,7 @@ pub fn is_ambiguous(candidates: &[Candidate]) -> bool {
 }
 
 /// Plans the rescue of one topic (RESCUE-3). Where the topic `chosen_id` has records, no other topic's log competes.
+/// A topic that was replaced takes no other's log at all, because their offsets and transactions would be confused.
 pub fn plan<'a>(candidates: &'a [Candidate], chosen_id: Option<&str>) -> Plan<'a> {
     let mut by_partition: BTreeMap<i32, Vec<&Candidate>> = BTreeMap::new();
     for candidate in candidates {
@@ -136,6 +137,9 @@ pub fn plan<'a>(candidates: &'a [Candidate], chosen_id: Option<&str>) -> Plan<'a
     }
     let brokers_of = |copies: &[&Candidate]| -> BTreeSet<i32> { copies.iter().map(|copy| copy.log.broker).collect() };
     let usual = by_partition.values().next().map(|copies| brokers_of(copies));
+    let is_exclusive = candidates
+        .iter()
+        .any(|copy| Some(copy.log.id_text()) == chosen_id && copy.was_served());
     let mut plan = Plan::default();
     for index in 0..=by_partition.keys().next_back().copied().unwrap_or(-1) {
         let copies = by_partition.get(&index).map_or(&[][..], Vec::as_slice);
@@ -146,7 +150,7 @@ pub fn plan<'a>(candidates: &'a [Candidate], chosen_id: Option<&str>) -> Plan<'a
                 .filter(|copy| Some(copy.log.id_text()) == chosen_id),
         );
         let taken = choose(
-            if chosen.iter().any(|copy| copy.end() > 0) {
+            if is_exclusive || chosen.iter().any(|copy| copy.end() > 0) {
                 &chosen
             } else {
                 copies
@@ -157,8 +161,8 @@ pub fn plan<'a>(candidates: &'a [Candidate], chosen_id: Option<&str>) -> Plan<'a
         let mut others = brokers_of(copies);
         if copies.is_empty() {
             others = usual.clone().unwrap_or_default();
-            plan.missing.push(index);
         }
+        plan.missing.extend(taken.is_empty().then_some(index));
         others.retain(|broker| !holders.contains(broker));
         plan.partitions.push(RescuedPartition {
             holders,
@@ -295,6 +299,16 @@ mod tests {
         copies[1].log.reason = TOPIC_REPLACED.to_owned();
         assert!(is_ambiguous(&copies));
         assert_eq!(plan(&copies, Some("chosen")).partitions[0].holders, [1]);
+    }
+
+    #[test]
+    fn a_replaced_topic_takes_no_partition_from_its_namesake() {
+        let mut copies = [copy(0, 1, &[(0, 0)], 10), copy(1, 1, &[(0, 0)], 20)];
+        copies[0].log.topic_id = Some("chosen".to_owned());
+        assert_eq!(plan(&copies, Some("chosen")).taken.len(), 2, "a damaged id");
+        copies[0].log.reason = TOPIC_REPLACED.to_owned();
+        let plan = plan(&copies, Some("chosen"));
+        assert_eq!((plan.missing, &plan.partitions[1].others), (vec![1], &vec![1]));
     }
 
     #[test]

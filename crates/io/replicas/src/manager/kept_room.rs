@@ -74,6 +74,8 @@ impl Room {
             };
             let life_ms = log
                 .created
+                // An undelete or a rescue has renewed that time.
+                .filter(|_| image.predecessors(topic.id()).is_empty())
                 .map_or(SHORT_LIFE_MS, |created| topic.deleted_ms.saturating_sub(created.0));
             let kept = topics.entry(topic.id()).or_default();
             kept.life_ms = kept.life_ms.max(life_ms).min(SHORT_LIFE_MS);

@@ -72,7 +72,7 @@ fn care_for_kept(cluster: &ClusterDescription, logs: &[&AsideLog]) -> Vec<Care> 
         };
         let rescue = if cluster.partitions.topic_names.contains(topic) {
             format!(
-                "{} takes them back beside the topic; {} gives each of its partitions the longer log",
+                "{} takes them back beside the topic; {} gives each of its partitions the longer log, if both are the same topic",
                 command(&format!(
                     "rescue {which} --as {}",
                     shell::name(&format!("{topic}-rescued"))

@@ -16,6 +16,7 @@ use wire::OwnCall as _;
 use super::kept::{reply_in, unfenced};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
+use crate::groups::{SHARE, listed_groups, members_of};
 use crate::output::join_ids;
 use crate::printable::printable;
 
@@ -73,6 +74,8 @@ pub struct Doubts {
     pub open_transactions: Vec<String>,
     /// Who could read the records only under their new name.
     pub new_readers: Vec<String>,
+    /// The groups that read the replaced topic, and would go on at its offsets.
+    pub running_groups: Vec<String>,
     /// The unread records that the old retention would remove at once.
     pub expiring: Vec<String>,
 }
@@ -86,6 +89,8 @@ pub struct Accepted {
     pub open_transactions: bool,
     /// `--accept-new-readers`.
     pub new_readers: bool,
+    /// `--accept-running-groups`.
+    pub running_groups: bool,
 }
 
 impl Doubts {
@@ -95,6 +100,7 @@ impl Doubts {
             &self.losses[..],
             &self.open_transactions,
             &self.new_readers,
+            &self.running_groups,
             &self.expiring,
         ]
         .concat()
@@ -123,6 +129,11 @@ impl Doubts {
             &self.new_readers,
             accepted.new_readers,
             "Add ACLs for the new name, or give --accept-new-readers.",
+        );
+        add(
+            &self.running_groups,
+            accepted.running_groups,
+            "Stop these consumers, or give --accept-running-groups.",
         );
         add(
             &self.expiring,
@@ -208,6 +219,25 @@ impl RecoveryPlan {
                 "partition {partition}: the transaction of producer {producer} from offset {first} {fate}"
             ));
         }
+    }
+
+    /// Names the groups whose members read the topic that is replaced. A consumer keeps its position by name.
+    pub(super) async fn add_running_groups(&mut self, brokers: &mut Brokers) -> Result<()> {
+        for listed in listed_groups(brokers).await? {
+            if listed.kind != SHARE
+                && self.groups.iter().any(|it| it.group == listed.group)
+                && members_of(brokers, &listed)
+                    .await?
+                    .iter()
+                    .any(|member| member.partitions.contains_key(&self.topic))
+            {
+                let group = printable(&listed.group);
+                self.doubts.running_groups.push(format!(
+                    "group {group} is reading the newer topic, and would go on at that position"
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Adds a doubt if retention would remove records that a group hasn't read, or that no group reads.
@@ -309,7 +339,7 @@ mod tests {
             losses: one(),
             open_transactions: one(),
             new_readers: one(),
-            expiring: Vec::new(),
+            ..Doubts::default()
         };
         for (at, option) in ["--accept-loss", "--accept-open-transactions", "--accept-new-readers"]
             .into_iter()
@@ -319,6 +349,7 @@ mod tests {
                 loss: at != 0,
                 open_transactions: at != 1,
                 new_readers: at != 2,
+                running_groups: false,
             };
             let refusal = doubts.check(accepted).unwrap_err().to_string();
             assert!(

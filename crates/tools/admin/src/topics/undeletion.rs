@@ -236,6 +236,9 @@ impl Undeletion {
                 .notes
                 .push(printable(&format!("the groups couldn't be listed: {error:#}")).into_owned()),
         }
+        if plan.replaced_id.is_some() && !plan.groups.is_empty() {
+            plan.add_running_groups(brokers).await?;
+        }
         if !request.configs.iter().any(|config| config.key == "retention.ms") {
             plan.check_retention();
         }

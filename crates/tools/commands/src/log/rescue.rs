@@ -13,7 +13,7 @@ use admin::topics::{Accepted, RecoveryPlan, wait_for_leaders};
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use metadata::proto::set_aside_call::Call;
-use metadata::proto::{ConfigEntry, OutlookRequest, RescueTopicRequest};
+use metadata::proto::{ConfigEntry, OutlookRequest, RescueTopicRequest, TransactionFate};
 use metadata::rescue_plan::{Candidate, KEEPING, in_rescue_order, is_ambiguous, logs_meant, topic_losing_offsets};
 use types::TopicId;
 
@@ -85,9 +85,9 @@ impl RescueArgs {
                 .collect(),
         };
         let accepted = Accepted {
-            loss: false,
             open_transactions: self.accept_open_transactions,
             new_readers: self.accept_new_readers,
+            ..Accepted::default()
         };
         let (mut plans, mut rescues, mut failures) = (Vec::new(), Vec::new(), Vec::new());
         for source in self.sources(&found.logs)? {
@@ -197,6 +197,16 @@ impl RescueArgs {
             !is_ambiguous(&candidates),
             "the logs have several topic ids: choose one from `klamm log list` with --id"
         );
+        let is_other = |found: &&Candidate| {
+            let has_other_id = namesake.is_some_and(|id| id.to_string() != found.log.id_text());
+            has_other_id && !found.is_empty() && (found.was_served() || found.log.is_of_deleted_topic())
+        };
+        if let Some(other) = candidates.iter().find(is_other).filter(|_| self.id.is_none()) {
+            bail!(
+                "these are the logs of an earlier topic {name}: give another name with --as, or --id={} to serve them instead",
+                other.log.id_text()
+            );
+        }
         if let Some(topic) = topic_losing_offsets(name, waiting(found, planned)).filter(|_| !self.accept_lost_offsets) {
             bail!(
                 "the offsets of {topic} would be deleted: first rescue or discard that topic, or give --accept-lost-offsets"
@@ -258,7 +268,14 @@ impl RescueArgs {
         );
         let awaits_coordinators = found.logs.iter().any(|log| log.topic == TRANSACTIONS_TOPIC)
             && (!found.topics.contains_key(TRANSACTIONS_TOPIC) || (self.all && self.replace));
-        plan.add_transactions(&steps.transactions, awaits_coordinators);
+        let mut transactions = steps.transactions.clone();
+        if rescue.namesake.is_some() && !steps.taken.iter().any(|taken| taken.was_served()) {
+            // The topic may get logs of both ids, and then the namesake's outcomes come first.
+            transactions
+                .iter_mut()
+                .for_each(|open| open.transaction.set_fate(TransactionFate::Unknown));
+        }
+        plan.add_transactions(&transactions, awaits_coordinators);
         let mut remark = |applies: bool, text: &str| plan.notes.extend(applies.then(|| text.to_owned()));
         remark(
             steps.taken.iter().any(|taken| taken.log.is_of_deleted_topic()),

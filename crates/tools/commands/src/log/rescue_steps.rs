@@ -49,7 +49,7 @@ impl Rescue {
     /// The request with the ids whose offsets and transactions follow the topic, and those whose offsets must not.
     fn request_with_origin(&self, plan: &Plan<'_>, before: &[AsideLog]) -> RescueTopicRequest {
         let id_of = |log: &AsideLog| TopicId::parse(log.id_text());
-        let taken = BTreeSet::from_iter(plan.taken.iter().filter_map(|taken| id_of(&taken.log)));
+        let mut taken = BTreeSet::from_iter(plan.taken.iter().filter_map(|taken| id_of(&taken.log)));
         let mut strangers = BTreeSet::new();
         if self.chosen_id.is_some() || self.source != self.request.name {
             let others = before.iter().chain(plan.left.iter().map(|left| &left.log));
@@ -60,12 +60,14 @@ impl Rescue {
             );
             strangers.retain(|id| !taken.contains(id));
         }
-        // A log with a damaged id belongs to the topic that has its name.
-        let namesake = self
-            .namesake
-            .filter(|id| !taken.contains(id) && !strangers.contains(id));
+        // A log with a damaged id belongs to the topic that has its name. The logs of a replaced topic don't.
+        if !plan.taken.iter().any(|taken| taken.was_served()) {
+            taken.extend(self.namesake.filter(|id| !strangers.contains(id)));
+        }
+        let mut predecessors = Vec::from_iter(taken);
+        predecessors.sort_by_key(|id| Some(*id) != self.namesake);
         RescueTopicRequest {
-            predecessors: taken.into_iter().chain(namesake).map(|id| uuid_bytes(id.0)).collect(),
+            predecessors: predecessors.into_iter().map(|id| uuid_bytes(id.0)).collect(),
             strangers: strangers.into_iter().map(|id| uuid_bytes(id.0)).collect(),
             ..self.request.clone()
         }

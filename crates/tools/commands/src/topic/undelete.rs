@@ -42,6 +42,9 @@ pub struct UndeleteArgs {
     /// Go on although the ACLs let more users read the new name than the old one
     #[arg(long)]
     accept_new_readers: bool,
+    /// Go on although groups are reading the topic that is replaced. They may skip or repeat records
+    #[arg(long)]
+    accept_running_groups: bool,
     /// Only show the plan. The exit code is 1 if a real run would stop
     #[arg(long)]
     dry_run: bool,
@@ -111,6 +114,7 @@ impl UndeleteArgs {
             loss: self.accept_loss,
             open_transactions: self.accept_open_transactions,
             new_readers: self.accept_new_readers,
+            running_groups: self.accept_running_groups,
         };
         let deleted = choose_deletion(all, old_name, name, self.id)?;
         let undeletion = Undeletion::plan(brokers, deleted.topic_id, &options).await?;

@@ -38,6 +38,7 @@ pub(super) async fn undelete_topic(visit: &Visit, form: &Form<'_>) -> Draft {
         @if !doubts.losses.is_empty() { (choice("loss", "Accept that records may be missing")) }
         @if !doubts.open_transactions.is_empty() { (choice("transactions", "Accept the open transactions")) }
         @if !doubts.new_readers.is_empty() { (choice("readers", "Accept the new readers")) }
+        @if !doubts.running_groups.is_empty() { (choice("groups", "Accept that running groups may skip records")) }
     };
     Draft::new(format!("Undelete topic {old_name}"), "Undelete", fields, plan)
 }
@@ -69,6 +70,7 @@ async fn plan(visit: &Visit, form: &Form<'_>, name: &str, doubts: &mut Doubts) -
         loss: form.is_on("loss"),
         open_transactions: form.is_on("transactions"),
         new_readers: form.is_on("readers"),
+        running_groups: form.is_on("groups"),
     };
     let viewer = Arc::clone(&visit.viewer);
     let mut brokers = viewer.brokers().await?;
@@ -124,7 +126,8 @@ async fn plan(visit: &Visit, form: &Form<'_>, name: &str, doubts: &mut Doubts) -
         .flag_if("--replace", options.replace)
         .flag_if("--accept-loss", accepted.loss)
         .flag_if("--accept-open-transactions", accepted.open_transactions)
-        .flag_if("--accept-new-readers", accepted.new_readers);
+        .flag_if("--accept-new-readers", accepted.new_readers)
+        .flag_if("--accept-running-groups", accepted.running_groups);
     let plan = Plan::new(effect, command, async move {
         let done = undeletion.apply(&mut brokers, accepted).await?;
         if !done.unfinished.is_empty() {

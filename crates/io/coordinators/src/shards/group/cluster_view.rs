@@ -51,6 +51,10 @@ impl ClusterView for ImageView {
         })
     }
 
+    fn links_successors(&self) -> bool {
+        self.image.level() >= metadata::levels::Level::RECOVERY
+    }
+
     fn successor(&self, kept: TopicIdPartition) -> Option<Successor> {
         self.image.successor(kept.topic_id).map(|topic| Successor {
             name: topic.name.clone(),

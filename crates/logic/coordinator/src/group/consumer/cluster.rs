@@ -88,6 +88,11 @@ pub trait ClusterView {
         None
     }
 
+    /// Whether undeleted topics get a [`Successor`]. Otherwise the command commits their offsets.
+    fn links_successors(&self) -> bool {
+        false
+    }
+
     /// The partition that takes over the offsets of a kept one.
     fn successor(&self, _kept: TopicIdPartition) -> Option<Successor> {
         None

@@ -63,6 +63,7 @@ fn a_commit_in_the_replaced_topic_counts_there_and_not_for_an_earlier_transactio
     let producer = site.begin(ORDERS, "newer");
     site.run("topic undelete orders --replace --accept-open-transactions");
     producer.commit_transaction(PATIENCE).unwrap();
+    site.refuses("log rescue orders --replace", "the logs of an earlier topic");
     site.run("log rescue orders --as orders-new");
     site.comes_to_have(("orders-new", 0), "0:newer");
     site.wait_for_offset(ORDERS, 3);
@@ -82,6 +83,14 @@ fn a_group_with_a_member_gets_the_offset_that_was_committed_after_the_deletion()
     site.comes_to_say("group describe job", "Stable");
     site.run("topic undelete orders");
     assert_eq!(site.committed("job", ORDERS), 3);
+
+    site.run("topic delete orders");
+    create(&site, "orders", "newer");
+    let _reader = site.spawn("consume orders -g job");
+    site.comes_to_say(
+        "topic undelete orders --replace --dry-run",
+        "group job is reading the newer topic",
+    );
 }
 
 #[test]

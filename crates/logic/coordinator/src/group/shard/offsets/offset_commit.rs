@@ -107,6 +107,7 @@ impl GroupShard {
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
         let verdict = self.validate_offset_commit(&request, Committer::Consumer, cluster);
+        let verdict = verdict.and_then(|()| self.check_spares_kept(&request, cluster));
         if verdict.is_ok() {
             self.restart_session_of_committer(now, &request);
         }

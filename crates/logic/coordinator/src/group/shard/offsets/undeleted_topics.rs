@@ -12,7 +12,7 @@ use super::deleted_topics::{CommittedTopic, is_of_deleted_topic};
 use crate::group::record::{CommittedOffset, RecordKey, SaveCause, SavedKey, SavedOffset};
 use crate::group::saved_offsets::TOPIC_SLOT;
 use crate::group::shard::GroupShard;
-use crate::{ClusterView, CoordinatorRecord, OffsetFetchRequest, Successor};
+use crate::{ClusterView, CoordinatorRecord, OffsetCommitRequest, OffsetFetchRequest, Successor};
 
 /// A copy that its topic's successor hasn't got yet.
 struct Due<'a> {
@@ -101,6 +101,22 @@ impl GroupShard {
                     return Err(ErrorCode::CoordinatorLoadInProgress);
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Makes a consumer commit again later if it would replace the offset that an open transaction has for a kept topic.
+    pub(super) fn check_spares_kept(
+        &self,
+        request: &OffsetCommitRequest,
+        cluster: &dyn ClusterView,
+    ) -> Result<(), ErrorCode> {
+        let mut pending = request.offsets.iter().flat_map(|it| {
+            self.pending_offsets
+                .offsets_in(&request.group_id, &it.topic, it.partition)
+        });
+        if pending.any(|pending| pending.topic_id.and_then(|id| cluster.kept_topic(id)).is_some()) {
+            return Err(ErrorCode::CoordinatorLoadInProgress);
         }
         Ok(())
     }
