@@ -4,6 +4,7 @@
 //! `CoordinatorRuntime` starts the task when this broker becomes the partition's leader. The task ends when the broker
 //! loses the leadership, or when the task's handle is dropped.
 
+#[path = "shard_task_deletions.rs"]
 mod deleted_topics;
 
 use std::collections::HashMap;
