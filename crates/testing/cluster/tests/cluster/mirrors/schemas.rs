@@ -5,7 +5,7 @@ use rdkafka::error::RDKafkaErrorCode::InvalidRecord;
 use serde_json::json;
 
 use super::clients::ORDERS;
-use super::sites::{STOP, Site, create, nodes};
+use super::sites::{STOP, Site, create, nodes, nodes_with_acls, two_sites};
 use crate::schemas::checks::{FIRST, SECOND, node_with_registry};
 
 #[test]
@@ -72,6 +72,7 @@ fn the_ids_of_records_that_move_without_their_schemas_are_not_given_again() {
     new.run("mirror start old --topics orders --wait");
     assert_eq!(new.register_type("long"), Some(1));
     new.refuses("mirror check old --topics orders", "topics.exclude");
+    new.refuses("mirror check old --group billing", "topics.exclude");
     new.run("mirror alter old --set topics.exclude=_schemas");
     new.catch_up();
 
@@ -79,4 +80,33 @@ fn the_ids_of_records_that_move_without_their_schemas_are_not_given_again() {
     new.run("mirror delete old");
     assert_eq!(new.register_type("long"), Some(0));
     new.says("schema describe --id 10001", "\"long\"");
+}
+
+#[test]
+fn a_standby_keeps_its_acls_and_gets_the_gap_of_ids_when_the_source_is_rescued() {
+    let (mut old, new) = two_sites(&nodes_with_acls(1).property("klamm.schema.registry.listener", "127.0.0.1:0"));
+    old.run("acl allow app read --topic orders");
+    old.write(ORDERS, "a");
+    old.write(("orders", 1), "b");
+    assert_eq!(old.register_type("int"), Some(0));
+    new.run("mirror start old --wait");
+    new.catch_up();
+
+    let node = old.0.node(1).unwrap();
+    node.terminate(60).unwrap();
+    std::fs::remove_dir_all(node.log_dir().join("__cluster_metadata-0")).unwrap();
+    node.set_property("klamm.accept.metadata.loss", "true").unwrap();
+    node.start().unwrap();
+    old.0.wait_for_brokers(1, 60).unwrap();
+    for topic in ["orders", "_schemas"] {
+        old.comes_to_say("log list", topic);
+    }
+    old.run("log rescue --all");
+    old.says("topic describe _schemas", "compact");
+    new.comes_to_say("mirror check old", "it was rescued on the source");
+    new.refuses("mirror start old --topics _schemas --truncate --yes", "stay here");
+    assert_eq!(old.register_type("long"), Some(0));
+    new.comes_to_say("schema describe --id 10002", "\"long\"");
+    new.run("mirror stop old --force --yes");
+    new.says("acl list", "User:app");
 }
