@@ -8,7 +8,7 @@ sections=(build manual tests long chaos clients console compose)
 
 use_debug_binary() {
   install_compiler
-  cargo build --quiet --locked --profile test --workspace --bin klamm
+  cargo build --quiet --locked --config .cargo/tests.toml --profile test --bin klamm
   export KLAMM_BIN=$CARGO_TARGET_DIR/debug/klamm
 }
 

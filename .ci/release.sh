@@ -13,9 +13,10 @@ use_shipped_binary() {
 }
 
 has_no_test_features() {
-  local features
-  features=$(cargo tree --locked --package klamm --edges normal --prefix none --format '{p} {f}') &&
-    ! grep -E '^(bugs|workspace-hack) |[ ,]test-util' <<<"$features"
+  local features symbols
+  symbols=$(nm --demangle "$KLAMM_BIN") && grep -q ' broker::' <<<"$symbols" && ! grep -w 'bugs::.*' <<<"$symbols" &&
+    features=$(cargo tree --locked --package klamm --no-default-features --edges normal --prefix none --format '{p} {f}') &&
+    ! grep -E '^workspace-hack |[ ,]test-util' <<<"$features"
 }
 
 is_static() {
@@ -29,22 +30,22 @@ section_build() {
   check 'the binary is static' is_static
   check 'the binary has no deliberate bugs and no paused clock' has_no_test_features
   check rustdoc env RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --locked --document-private-items --keep-going
-  step 'doc tests' cargo test --workspace --doc --locked
+  step 'doc tests' cargo test --config .cargo/tests.toml --workspace --doc --locked
 }
 
 # The simulation and the fuzzer at length. They run no binary.
 section_logic() {
   install_compiler
-  check 'keystores with many rounds' cargo test --locked --package tls --lib the_stores_of_nss -- --ignored
+  check 'keystores with many rounds' cargo test --config .cargo/tests.toml --locked --package tls --lib the_stores_of_nss -- --ignored
   step 'the simulation finds its deliberate bugs' cargo xtask test sim
   check '3,000 seeds' cargo xtask sim --release --ordinary --seeds 3000
   check '400 seeds with transactions' cargo xtask sim --release --transactions --seeds 400
   local seed=$RANDOM
   check "property tests with the seed $seed" env PROPTEST_RNG_SEED=$seed cargo xtask test logic
   check '3,000 cases of groups' env PROPTEST_RNG_SEED=$seed PROPTEST_CASES=3000 cargo xtask test logic group::tests::random_
-  check 'all fuzzing' env KLAMM_FUZZ_INPUTS=2000000 cargo test --locked --package wire --test fuzz
+  check 'all fuzzing' env KLAMM_FUZZ_INPUTS=2000000 cargo test --config .cargo/tests.toml --locked --package wire --test fuzz
   # With the features of the whole workspace, the crates of the landing check aren't compiled again.
-  check 'fuzzing before a login' env KLAMM_FUZZ_INPUTS=100000 cargo test --locked --workspace --test fuzz
+  check 'fuzzing before a login' env KLAMM_FUZZ_INPUTS=100000 cargo test --config .cargo/tests.toml --locked --workspace --test fuzz
 }
 
 # Damaged files, deletions and undeletes in the simulation.
@@ -105,7 +106,7 @@ section_bucket() {
   install_s3_server
   use_shipped_binary
   check '1,000 seeds with a bucket' cargo xtask sim --release --bucket --seeds 1000
-  check 'the larger model of the tier' cargo test --locked --package model --lib tiering -- --ignored
+  check 'the larger model of the tier' cargo test --config .cargo/tests.toml --locked --package model --lib tiering -- --ignored
   step wipes bash tests/bucket/run.sh copied tiered secured directory
   check 'the benchmark of the bucket runs' bash tests/bucket/run.sh bench --small
 }
@@ -141,7 +142,7 @@ section_scale() {
   check 'an undelete of 1,000 partitions' bash tests/scale/run.sh --undo 1000
   # With these features, the test programs are those of the landing check.
   check 'the benchmarks with a million partitions run' \
-    cargo test --locked --package controller --package broker --features controller/bugs,broker/bugs --lib a_million -- --ignored
+    cargo test --config .cargo/tests.toml --locked --package controller --package broker --lib a_million -- --ignored
 }
 
 # The faults of separate hosts in the simulation. The section `processes` has them with real nodes.
@@ -202,7 +203,7 @@ section_schemas() {
   step serializers bash tests/compat/schemas/run.sh
   check 'linters and type checkers' bash tests/compat/schemas/run.sh lint
   check 'Avro beside Avro for Java' bash tests/schemas/avro/run.sh
-  check 'fuzzing of schemas and records' env KLAMM_FUZZ_INPUTS=10000 cargo test --locked --package schema --test fuzz
+  check 'fuzzing of schemas and records' env KLAMM_FUZZ_INPUTS=10000 cargo test --config .cargo/tests.toml --locked --package schema --test fuzz
   check '1,000 seeds with the schema registry' cargo xtask sim --release --schemas --seeds 1000
   check 'the benchmark of the registry runs' bash tests/schemas/bench/run.sh --quick
 }

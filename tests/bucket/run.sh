@@ -28,7 +28,7 @@ tools=${COMPAT_HOME:-$HOME/.cache/klamm-compat}
 PATH=$tools/seaweedfs/bin:$tools/minio/bin:$tools/azurite/node_modules/.bin:$PATH
 [ -n "${STORE:-}" ] || command -v weed >/dev/null || { grep '^# Needs' "$0" && exit 2; }
 if [ -z "${KLAMM_BIN:-}" ]; then
-  cargo build --quiet --manifest-path "$root/Cargo.toml" --profile test --workspace --bin klamm
+  cargo build --quiet --manifest-path "$root/Cargo.toml" --config "$root/.cargo/tests.toml" --profile test --bin klamm
   KLAMM_BIN=${CARGO_TARGET_DIR:-$root/target}/debug/klamm
 fi
 # No setting or proxy of the caller may lead a node away from this machine.

@@ -38,7 +38,7 @@ PATH=$packages/node_modules/.bin:$PATH
 
 run() {
   if [ -z "${KLAMM_BIN:-}" ]; then
-    (cd "$root" && cargo build --quiet --locked --profile test --workspace --bin klamm)
+    (cd "$root" && cargo build --quiet --locked --config .cargo/tests.toml --profile test --bin klamm)
     KLAMM_BIN=$(cd "$root" && realpath "${CARGO_TARGET_DIR:-target}/debug/klamm")
   fi
   KLAMM_BIN=$KLAMM_BIN node "$work/tests/console/$1" "${@:2}"

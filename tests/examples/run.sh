@@ -52,7 +52,7 @@ check 'idempotent consumer, SQLite' examples/run idempotent_consumer
 check 'idempotent consumer, PostgreSQL' examples/run idempotent_consumer --postgres "postgresql://examples@/postgres?host=$database"
 check 'event sourcing' examples/run event_sourcing
 # `cargo run` for one package would compile the libraries again, with fewer features.
-cargo build --quiet --locked --profile test --workspace --bin log-collection
+cargo build --quiet --locked --config .cargo/tests.toml --profile test --workspace --bin log-collection
 check 'log collection' "${CARGO_TARGET_DIR:-target}/debug/log-collection"
 check 'work queue' examples/run work_queue
 check 'ordered queue' examples/run ordered_queue

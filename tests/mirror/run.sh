@@ -39,7 +39,7 @@ javac "${cheap_jvm[@]/#/-J}" -Xlint:all,-path -Werror -d "$work/classes" -cp "$c
 [ "$mode" != lint ] || exit 0
 
 if [ -z "${KLAMM_BIN:-}" ]; then
-  (cd "$root" && cargo build --quiet --locked --profile test --workspace --bin klamm)
+  (cd "$root" && cargo build --quiet --locked --config .cargo/tests.toml --profile test --bin klamm)
   KLAMM_BIN=${CARGO_TARGET_DIR:-$root/target}/debug/klamm
 fi
 mkdir "$work/bin"

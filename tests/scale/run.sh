@@ -24,7 +24,7 @@ if [ "${1:-}" = lint ]; then
 fi
 
 if [ -z "${KLAMM_BIN:-}" ]; then
-  cargo build --quiet --manifest-path "$root/Cargo.toml" --profile test --workspace --bin klamm
+  cargo build --quiet --manifest-path "$root/Cargo.toml" --config "$root/.cargo/tests.toml" --profile test --bin klamm
   KLAMM_BIN=${CARGO_TARGET_DIR:-$root/target}/debug/klamm
 fi
 export KLAMM_BIN

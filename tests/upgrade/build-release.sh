@@ -41,7 +41,7 @@ for folder in build deps .fingerprint; do
 done
 
 # With today's dev profile, the copied libraries fit.
-sed -n '/^\[profile\.dev\]/,/^\[profile\.test\.package\]/p' Cargo.toml >"$work/profile.toml"
+sed -n '/^\[profile\.dev\]/,/^\[profile\.release\]/p' Cargo.toml >"$work/profile.toml"
 export MAKEFILES=$PWD/.cargo/librdkafka.mk
 cd "$work"
 unoptimised=()

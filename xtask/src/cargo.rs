@@ -9,6 +9,7 @@ use anyhow::{Context, ensure};
 /// A call of cargo in the workspace. Spaces separate the arguments.
 pub(crate) fn cargo(root: &Path, arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO"));
+    command.args(["--config", ".cargo/tests.toml"]);
     command.args(arguments.split(' ')).current_dir(root);
     // `cargo run` has set these variables for xtask. Build scripts of libraries watch some of them, so they would run
     // again whenever cargo is called from a shell after it was called from here.

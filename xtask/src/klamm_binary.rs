@@ -19,7 +19,7 @@ const STATIC_LINKER: &str = if cfg!(all(target_os = "linux", target_arch = "aarc
 /// How the binary is built.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Profile {
-    /// For tests. It has the features of the whole workspace, so that it shares its crates with the simulation.
+    /// For tests. It shares its crates with the simulation.
     Dev,
     /// For measurements.
     Release,
@@ -33,12 +33,13 @@ pub(crate) fn klamm_binary(root: &Path, profile: Profile) -> anyhow::Result<Path
     if let Some(program) = std::env::var_os("KLAMM_BIN") {
         return Ok(std::path::absolute(program)?);
     }
-    let common = "--locked --bin klamm --message-format=json-render-diagnostics";
+    let common = "--locked --package klamm --bin klamm --message-format=json-render-diagnostics";
     let arguments = match profile {
-        Profile::Dev => format!("build {common} --profile test --workspace"),
+        Profile::Dev => format!("build {common} --profile test"),
         Profile::Release => format!("build {common} --release"),
         Profile::Static => {
-            format!("rustc {common} --package klamm --profile packages -- -C target-feature=+crt-static{STATIC_LINKER}")
+            let flags = format!("-C target-feature=+crt-static{STATIC_LINKER}");
+            format!("rustc {common} --no-default-features --profile packages -- {flags}")
         }
     };
     let output = cargo(root, &arguments)

@@ -10,7 +10,7 @@ use crate::metadata::{DependencyKind, Package};
 use crate::sources::{Source, sources};
 
 const LOGIC: &str = "crates/logic";
-/// The switch for deliberate bugs is a thread-local. Only tests compile this crate.
+/// The switch for deliberate bugs is a thread-local. Only tests set it.
 const BUGS: &str = "crates/logic/bugs/";
 /// Modules of the standard library with access to the system, or with shared state.
 const STD_MODULES: [&str; 6] = ["fs", "net", "thread", "env", "process", "io"];

@@ -64,8 +64,7 @@ impl Group {
 
     fn cargo_test(self, root: &Path) -> Command {
         let selection = match self {
-            // With the simulation's features, the crates of the binary aren't compiled again.
-            Self::Logic => "--workspace --exclude cluster --exclude sim --features broker/bugs,controller/bugs --tests",
+            Self::Logic => "--workspace --exclude cluster --exclude sim --tests",
             Self::Sim => "--package sim --lib",
             Self::Cluster => "--package cluster --tests",
         };

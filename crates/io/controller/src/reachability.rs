@@ -206,7 +206,6 @@ impl Controller {
     }
 
     pub(crate) async fn mark(&self, broker: &BrokerRegistration, unreachable: bool) {
-        #[cfg(feature = "bugs")]
         let unreachable = unreachable && !bugs::is_planted(bugs::Bug::UnreachableBrokerLeads);
         if !broker.unreachable && !unreachable {
             return;

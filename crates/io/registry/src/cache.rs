@@ -84,7 +84,6 @@ impl Cache {
 
     pub(crate) fn insert(&mut self, target: String, status: u16, reply: &SchemaReply) {
         let is_kept = status == 200;
-        #[cfg(feature = "bugs")]
         let is_kept = is_kept || bugs::is_planted(bugs::Bug::SchemaMissIsCached);
         if !is_kept || self.entries.contains_key(&target) {
             return;
@@ -102,7 +101,6 @@ impl Cache {
     }
 
     fn clear(&mut self) {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::SchemaMissIsCached) {
             self.entries.retain(|_, entry| entry.answer.status != 200);
             return;

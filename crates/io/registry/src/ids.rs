@@ -24,7 +24,6 @@ const COPY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns when the metadata has this id or a higher one.
 pub(crate) async fn store(image: &MetadataImage, controllers: &ControllerClient, id: i32) -> Result<(), ErrorCode> {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::SchemaIdFromLiveSchemas) || bugs::is_planted(bugs::Bug::SchemaAnsweredBeforeCommit) {
         return Ok(());
     }

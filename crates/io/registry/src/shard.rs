@@ -166,7 +166,6 @@ impl Shard {
                 _ => ErrorCode::RequestTimedOut,
             })?;
         let end = appended.end_offset;
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::SchemaAnsweredBeforeCommit) {
             return Ok(end);
         }

@@ -89,7 +89,6 @@ impl Backlog {
     /// The size of the next steps.
     #[must_use]
     pub fn step_bytes(&self) -> u64 {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::LongSyncFailsDisk) {
             return u64::MAX;
         }

@@ -33,7 +33,6 @@ impl Tier {
 
     /// Whether this broker has seen its cluster's folder, now or earlier.
     pub(super) async fn is_home(&self) -> Result<bool, BucketError> {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::UploadToOtherBucket) {
             return Ok(true);
         }

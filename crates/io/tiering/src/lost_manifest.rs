@@ -26,7 +26,6 @@ pub(super) async fn replacement(
     mark: &TierMark,
     lost: BucketError,
 ) -> Result<Manifest, BucketError> {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::LostManifestStaysComplete) {
         return Err(lost);
     }

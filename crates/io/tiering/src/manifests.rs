@@ -80,7 +80,6 @@ impl Tier {
 
     /// Whether this broker has found neither the manifest of `mark` nor its spare.
     pub(super) fn misses_manifest(&self, id: TopicIdPartition, mark: &TierMark) -> bool {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::LostManifestStaysComplete) {
             return false;
         }

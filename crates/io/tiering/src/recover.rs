@@ -48,7 +48,6 @@ pub(super) async fn run(tier: Arc<Tier>) {
 
 pub(super) async fn restart(tier: &Tier, partition: Arc<Partition>) -> Result<Arc<Partition>, Stop> {
     let (epoch, mark) = partition.awaited_recovery().ok_or(Stop::Overtaken)?;
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::TierElectionNeedsBucket) {
         tier.manifest_of(&partition, &mark).await?;
     }

@@ -1,7 +1,7 @@
 //! Deliberate bugs. The tests of `sim` and `model` must find each of them, which proves that their checks work.
 //!
-//! Each bug is one branch in the production code. The branch is compiled only with the feature `bugs`, which only `sim`
-//! and `model` enable. No configuration key, environment variable or request can plant (enable) a bug. A planted bug
+//! Each bug is one branch in the production code. Without debug assertions its condition is a constant, so a release
+//! build has none. No configuration key, environment variable or request can plant (enable) a bug. A planted bug
 //! affects only the thread that planted it.
 
 use std::cell::Cell;
@@ -191,12 +191,20 @@ thread_local! {
 }
 
 /// Enables `bug` on this thread. `None` disables the current bug.
+///
+/// # Panics
+/// Without debug assertions, where the bug would have no effect.
 pub fn plant(bug: Option<Bug>) {
+    assert!(
+        bug.is_none() || cfg!(debug_assertions),
+        "a deliberate bug needs debug assertions"
+    );
     PLANTED.set(bug);
 }
 
 /// Whether `bug` is enabled on this thread.
 #[must_use]
+#[inline]
 pub fn is_planted(bug: Bug) -> bool {
-    PLANTED.get() == Some(bug)
+    cfg!(debug_assertions) && PLANTED.get() == Some(bug)
 }

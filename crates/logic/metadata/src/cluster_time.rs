@@ -240,7 +240,6 @@ impl Verdict {
             now: by(self.now),
             agreed: self.agreed.map_or(WallTime::UNCOMPARED, by),
         };
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::ExpiryByOwnClock) {
             return WallTime {
                 agreed: machine,

@@ -32,7 +32,6 @@ pub enum Demand {
 /// What the partition lacks. Its status must be newer than `source`.
 #[must_use]
 pub fn compare_partition(own: &MirrorPartition, source: SourceOffsets, demand: Demand) -> Option<MirrorFinding> {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::MirrorStopsEarly) {
         return None;
     }

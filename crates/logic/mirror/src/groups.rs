@@ -55,7 +55,6 @@ impl SourceGroup {
     /// What speaks against a move, if the group was read for the topics that the mirror doesn't have.
     #[must_use]
     pub fn gaps_in_other_topics(&self) -> Vec<GroupGap> {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::GroupCheckSkipsOtherTopics) {
             return Vec::new();
         }

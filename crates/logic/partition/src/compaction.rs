@@ -49,7 +49,6 @@ impl<S: BuildHasher + Clone> CompactionPass<S> {
     #[must_use]
     pub fn removes_tombstones(&self, header: &BatchHeader) -> bool {
         let all_in_sync = self.all_in_sync;
-        #[cfg(feature = "bugs")]
         let all_in_sync = all_in_sync || bugs::is_planted(bugs::Bug::OldLogMissesTombstones);
         all_in_sync && header.delete_horizon().is_some_and(|horizon| self.now >= horizon)
     }

@@ -89,7 +89,6 @@ pub trait EpochLookup {
 #[must_use]
 pub fn reconcile(log: &dyn EpochLookup, request: &FollowRequest) -> FollowAnswer {
     let log_start = log.log_start_offset();
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::SkipEpochCheck) {
         return FollowAnswer::Append(request.offset.min(log.log_end_offset()));
     }

@@ -70,7 +70,6 @@ impl Isr {
     /// Whether `broker` is in the maximal ISR, which has the committed and the proposed members (rule ISR-1).
     #[must_use]
     pub fn counts(&self, broker: BrokerId) -> bool {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::IgnoreMaximalIsr) {
             return self.committed().contains(&broker);
         }

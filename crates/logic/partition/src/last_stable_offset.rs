@@ -16,7 +16,6 @@ use crate::producer_state::{CompletedTransaction, ProducerEntry, ProducerStates}
 /// Whether the LSO can be derived from the producer snapshot at `offset` and the batches after it (LSO-2).
 #[must_use]
 pub fn is_snapshot_usable(entries: &[ProducerEntry], offset: Offset, high_watermark: Offset) -> bool {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::SnapshotAboveHighWatermark) {
         return true;
     }
@@ -56,7 +55,6 @@ impl UnreplicatedTransactions {
         log_start_offset: Offset,
         high_watermark: Offset,
     ) -> Offset {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::StableAtHighWatermark) {
             return high_watermark;
         }

@@ -306,7 +306,6 @@ impl LeaderState {
         // Ignore an acknowledgement from another replication session, or below an earlier acknowledgement. Also ignore
         // one above the log end offset. The leader never sent those records, so the follower is outdated or faulty.
         let is_current = remote.follow == Some(ack.follow_id);
-        #[cfg(feature = "bugs")]
         let is_current = is_current || bugs::is_planted(bugs::Bug::CountOldStreamsAck);
         if !is_current || ack.end > log_end || remote.end > Some(ack.end) {
             return LeaderEffects::default();
@@ -448,7 +447,6 @@ impl LeaderState {
     /// is below min ISR (rules HW-1 to HW-4).
     fn advance(&mut self) -> LeaderEffects {
         let may_rise = !self.is_under_min_isr();
-        #[cfg(feature = "bugs")]
         let may_rise = may_rise || bugs::is_planted(bugs::Bug::RiseUnderMinIsr);
         if !may_rise {
             return LeaderEffects::default();

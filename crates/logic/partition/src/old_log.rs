@@ -40,7 +40,6 @@ pub fn is_too_old(request: &FollowRequest, horizon: Option<Offset>, leader: Lead
         // A follower that has reached the high watermark may be in the ELR, so its log end offset must not go back.
         return leader.log_start < request.offset && request.offset < leader.high_watermark;
     }
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::OldLogMissesTombstones) {
         return false;
     }

@@ -57,7 +57,6 @@ impl TransactionCompaction {
     /// Whether the batch's records replace earlier records with the same keys. Markers and aborted batches don't.
     #[must_use]
     pub fn supersedes(&self, header: &BatchHeader) -> bool {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::AbortedKeysCompact) {
             return !header.is_control();
         }
@@ -107,7 +106,6 @@ impl TransactionCompaction {
     ) -> Result<Compacted, BatchError> {
         let header = &batch.header;
         let has_batches = self.with_batches.remove(&header.producer_id);
-        #[cfg(feature = "bugs")]
         if has_batches && !header_needed && bugs::is_planted(bugs::Bug::MarkerBeforeItsData) {
             return Ok(Compacted::Gone);
         }

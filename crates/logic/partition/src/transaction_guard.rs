@@ -112,7 +112,6 @@ impl TransactionGuards {
             .get(&producer_of(header))
             .filter(|waiting| Some(waiting.guard) == guard)
         else {
-            #[cfg(feature = "bugs")]
             if bugs::is_planted(bugs::Bug::NoVerificationGuard) {
                 return Ok(());
             }

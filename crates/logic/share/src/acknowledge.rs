@@ -210,7 +210,6 @@ impl SharePartition {
 }
 
 fn may_acknowledge(range: &InFlight, member: &str) -> bool {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::ShareAcksNotFenced) {
         return range.holder().is_some() || range.is_acquirable();
     }

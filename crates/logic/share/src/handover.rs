@@ -20,7 +20,6 @@ impl SharePartition {
     /// Delays the records below `end`, because members may hold them from before the load. Keys without such records
     /// aren't delayed.
     pub fn begin_handover(&mut self, end: Offset, now: TimestampMs) {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::OrderWithoutHandover) {
             return;
         }

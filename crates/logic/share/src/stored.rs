@@ -72,7 +72,6 @@ impl SharePartition {
                 }
             });
         }
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::ShareHolesForgotten) {
             for hole in offsets_of(window.ranges().filter(|range| range.deliveries == 0)) {
                 window.change(&hole, |hole| hole.state = State::Archived);
@@ -148,7 +147,6 @@ impl SharePartition {
             });
         }
         self.writing_batches.clone_from(&batches);
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::OrderFreedBeforeStored) {
             self.free_keys();
         }
@@ -222,7 +220,6 @@ fn stored_batch(range: &InFlight) -> StateBatch {
         state: range.record_state(),
         delivery_count: range.deliveries,
     };
-    #[cfg(feature = "bugs")]
     match batch.state {
         RecordState::Available if bugs::is_planted(bugs::Bug::ShareCountsNotStored) => {
             return StateBatch {

@@ -84,7 +84,6 @@ impl PieceWriter {
     /// Returns the trailer's bytes, and a manifest of only this piece.
     #[must_use]
     pub fn finish(mut self, aborted: Vec<Aborted>, producers: Bytes) -> (Bytes, Manifest) {
-        #[cfg(feature = "bugs")]
         let aborted = if bugs::is_planted(bugs::Bug::TierForgetsAborted) {
             Vec::new()
         } else {

@@ -21,7 +21,6 @@ use types::{LeaderEpoch, Offset};
 /// `segment_ends` ascend.
 #[must_use]
 pub fn droppable_end(mark: &TierMark, expired: Offset, segment_ends: impl Iterator<Item = Offset>) -> Option<Offset> {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::TierDropsAboveMark) {
         return segment_ends.take_while(|end| *end <= expired).last();
     }
@@ -55,7 +54,6 @@ pub fn continues(log: &Range<Offset>, own: Option<LeaderEpoch>, end: Offset, epo
 /// Whether an elected replica may lead with its log (TIER-2). `own` is as in [`continues`].
 #[must_use]
 pub fn may_lead(mark: &TierMark, log: &Range<Offset>, own: Option<LeaderEpoch>) -> bool {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::TierLeadsWithoutPrefix) {
         return !mark.is_restoring;
     }

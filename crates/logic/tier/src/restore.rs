@@ -88,7 +88,6 @@ impl Lineage {
     fn replaces(&self, other: &Self, options: &RestoreOptions) -> bool {
         let shared = other.brokers.iter().filter(|broker| self.brokers.contains(broker));
         let is_in_place = options.any_address || shared.count() * 2 > other.brokers.len();
-        #[cfg(feature = "bugs")]
         let is_in_place = is_in_place || bugs::is_planted(bugs::Bug::LatestTakesTrial);
         let ended = other.points.last().map(|point| point.time);
         is_in_place && self.descends_from(other.name()) && began(self.name()) > ended
@@ -189,7 +188,6 @@ pub fn heirs<'a>(
 /// Whether a restore may begin after this check of its point's objects (TRUE).
 #[must_use]
 pub fn may_begin(check: &Check, options: &RestoreOptions) -> bool {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::RestoreWithoutCheck) {
         return true;
     }

@@ -108,7 +108,6 @@ pub struct Needs {
 impl Needs {
     /// Notes that an object was needed at `time`. The objects that it names must be noted first.
     pub fn note(&mut self, name: String, time: TimestampMs) {
-        #[cfg(feature = "bugs")]
         if kind_of(&name) == Some("pieces") && bugs::is_planted(bugs::Bug::TierSweepsNeededPieces) {
             return;
         }

@@ -27,7 +27,6 @@ const FORGETTING: Duration = Duration::from_secs(3_600);
 impl Controller {
     /// Balances the cluster while this controller is active.
     pub(crate) async fn balance(&self) {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::BalanceForgetsDrain) {
             let (image, drain) = (self.image(), metadata::balance::settings::BrokerMode::Drain);
             if image.brokers().any(|broker| image.broker_mode(broker.id) == drain) {

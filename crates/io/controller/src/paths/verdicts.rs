@@ -32,7 +32,6 @@ impl Controller {
             let changes = marks.on_view(&view, &brokers, &settings, now);
             let voters = self.quorum.status().voters.iter().map(|voter| voter.node_id).collect();
             let successor = succession.on_view(&view, own, &voters, &settings, now);
-            #[cfg(feature = "bugs")]
             let successor = successor.filter(|_| !bugs::is_planted(bugs::Bug::UnreachableControllerStays));
             if self.active_term().is_none() {
                 continue;

@@ -40,7 +40,6 @@ impl Source {
     /// still while a follower hangs, or below the min ISR (KIP-966). The leader still acknowledges `acks=1` then.
     pub(crate) async fn log_ends(&self, leaders: &BTreeMap<TopicPartition, SourceLeader>) -> Answers<Offset> {
         let mut ends = self.list_offsets(leaders, LATEST).await;
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::StopBelowMinIsr) {
             return ends;
         }

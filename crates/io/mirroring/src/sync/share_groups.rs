@@ -18,7 +18,6 @@ pub(super) const STATES_AT_ONCE: usize = 128;
 
 /// Copies `offsets`, in which those of one group follow each other. Returns the first gap of each kind that a group has.
 pub(super) async fn copy_share_groups(mirrors: &Mirrors, offsets: &[OffsetToCopy]) -> Vec<(String, GroupGap)> {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::ShareOffsetsStayBehind) {
         return Vec::new();
     }

@@ -69,7 +69,6 @@ async fn watch(replicas: Arc<ReplicaManager>) {
 }
 
 fn on_stall_changed(health: &DirectoryHealth) {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::LongSyncFailsDisk) {
         return health.fail("a write or sync hangs");
     }

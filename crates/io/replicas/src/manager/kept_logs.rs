@@ -77,7 +77,6 @@ impl ReplicaManager {
                 LogFate::Served | LogFate::Moved => {}
             }
         }
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::KeptLogStays) {
             forgotten.clear();
         }

@@ -16,7 +16,6 @@ use crate::healing::DamageReports;
 impl ReplicaManager {
     /// Notes the replicas without a log, when the first metadata image is applied.
     pub(super) fn note_lost_logs(&self, image: &MetadataImage) {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::LostLogCountsAsClean) {
             return;
         }

@@ -319,7 +319,6 @@ impl ReplicaManager {
             let (mut kept, mut deleted) = (Vec::new(), Vec::new());
             let spare = self.spare_logs(directory, &retiring).await;
             for mut log in retiring {
-                #[cfg(feature = "bugs")]
                 if bugs::is_planted(bugs::Bug::DeleteUnknownLogs) {
                     log.note = None;
                 }

@@ -83,7 +83,6 @@ async fn a_log_that_the_metadata_does_not_know_is_set_aside() {
     assert_record_is_aside(&start(&[], &with_log(topic_id_of("a"))).await);
 }
 
-#[cfg(feature = "bugs")]
 #[tokio::test]
 async fn the_planted_bug_deletes_that_log() {
     bugs::plant(Some(bugs::Bug::DeleteUnknownLogs));

@@ -35,7 +35,6 @@ impl MetadataConfirmation {
 
     /// Whether this broker has applied every change that was committed before `moment`.
     pub(crate) fn covers(&self, moment: Instant) -> bool {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::RetentionOnStaleMetadata) {
             return true;
         }

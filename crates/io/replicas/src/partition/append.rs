@@ -275,17 +275,11 @@ impl State {
             refused_at: self.refused_at,
         };
         let log_start_offset = self.log_start();
-        let producers = self.log.producers();
-        #[cfg(feature = "bugs")]
-        let (none, is_new) = (
-            partition::producer_state::ProducerStates::new(),
-            leader.epoch_start() == self.log.log_end_offset(),
-        );
-        #[cfg(feature = "bugs")]
-        let producers = if is_new && bugs::is_planted(bugs::Bug::ForgetProducersAtFailover) {
-            &none
+        let forgets = bugs::is_planted(bugs::Bug::ForgetProducersAtFailover);
+        let producers = if forgets && leader.epoch_start() == self.log.log_end_offset() {
+            &partition::producer_state::ProducerStates::new()
         } else {
-            producers
+            self.log.producers()
         };
         let admission = match kind {
             BatchKind::Records(guard) => {

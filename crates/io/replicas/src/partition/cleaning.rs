@@ -162,7 +162,6 @@ impl Partition {
         }
         // A replica may have left the ISR, or been added to the partition, since the pass was planned.
         let is_awaited = group.removal_horizon() > Offset::ZERO && !self.is_isr_full();
-        #[cfg(feature = "bugs")]
         let is_awaited = is_awaited && !bugs::is_planted(bugs::Bug::OldLogMissesTombstones);
         if is_awaited {
             return Ok(false);

@@ -92,12 +92,9 @@ const OLD_SETTINGS: [fn(&mut LogConfig); 3] = [
 async fn an_isolated_broker_applies_no_old_setting() {
     for (at, old) in OLD_SETTINGS.into_iter().enumerate() {
         assert!(keeps_records_without_controller(old).await, "setting {at}");
-        #[cfg(feature = "bugs")]
-        {
-            bugs::plant(Some(bugs::Bug::RetentionOnStaleMetadata));
-            assert!(!keeps_records_without_controller(old).await, "setting {at}");
-            bugs::plant(None);
-        }
+        bugs::plant(Some(bugs::Bug::RetentionOnStaleMetadata));
+        assert!(!keeps_records_without_controller(old).await, "setting {at}");
+        bugs::plant(None);
     }
 }
 

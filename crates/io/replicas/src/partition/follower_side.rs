@@ -259,7 +259,6 @@ impl State {
 
     /// The base offset for [`PushError::InsideBatch`], if that error applies.
     fn batch_around_log_end(&self, push: &Push) -> Option<Offset> {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::RefuseBatchBeforeLogStart) {
             return None;
         }

@@ -333,7 +333,6 @@ impl Partition {
             let state = &mut *state;
             let Role::Leader(leader) = &mut state.role else { return };
             let counts = |slot: &FollowSlot| slot.is_of(stream, follow_id);
-            #[cfg(feature = "bugs")]
             let counts = |slot: &FollowSlot| counts(slot) || bugs::is_planted(bugs::Bug::CountOldStreamsAck);
             let Some(slot) = state.slots.iter_mut().find(|slot| counts(slot)) else {
                 return;

@@ -263,7 +263,6 @@ impl State {
     /// offset. With `flush.messages=1`, it is the end of the synced records.
     pub(super) fn acknowledgeable_end(&self) -> Offset {
         let waits_for_sync = self.settings.log.acknowledges_synced_end();
-        #[cfg(feature = "bugs")]
         let waits_for_sync = waits_for_sync && !bugs::is_planted(bugs::Bug::AckBeforeWrite);
         if waits_for_sync {
             self.log.recovery_point()
@@ -296,7 +295,6 @@ impl State {
             let high_watermark = self.high_watermark();
             wakes = self.leave_role();
             self.log.forget_epochs_without_records();
-            #[cfg(feature = "bugs")]
             if bugs::is_planted(bugs::Bug::TruncateByHighWatermark) {
                 let _ = self.log.truncate_to(high_watermark, types::TimestampMs(0));
             }

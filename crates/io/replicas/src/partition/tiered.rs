@@ -235,7 +235,6 @@ impl State {
 
     /// The first offset anywhere (TIER-3).
     pub(super) fn log_start(&self) -> Offset {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::TierStartsLocally) {
             return self.log.log_start_offset();
         }

@@ -148,7 +148,6 @@ impl State {
     /// Whether this replica, which `registration` has elected, may lead with its log.
     pub(super) fn may_lead(&self, registration: &PartitionRegistration) -> bool {
         let Some(mark) = &self.tier.mark else { return true };
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::TierElectionNeedsBucket) && mark.has_remote() {
             return self.tier.awaited.is_some() || matches!(self.role, Role::Leader(_));
         }

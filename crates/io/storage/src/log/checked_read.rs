@@ -49,7 +49,6 @@ impl ReadBytes<'_> {
                     && self.is_in_place(&header, end, previous_end, rules)
                     && self.buffer.get(position + CRC_COVERS_FROM..end).is_some_and(has_crc)
             };
-            #[cfg(feature = "bugs")]
             let is_valid =
                 || is_valid() || (bugs::is_planted(bugs::Bug::TrustSegmentBytes) && end <= self.buffer.len());
             if !is_wanted || !is_valid() {

@@ -171,7 +171,6 @@ impl CheckedScan {
     }
 
     pub(crate) fn next_piece(&mut self) -> Result<Option<Piece>, LogError> {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::TrustSegmentBytes)
             && let Ok(located) = self.scan.next_header()
         {

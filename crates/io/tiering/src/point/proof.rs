@@ -31,7 +31,6 @@ impl Proof {
         point: &mut Point,
         mut manifests: Vec<MarkedManifest>,
     ) -> Result<(), Failure> {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::UploadToOtherBucket) || bugs::is_planted(bugs::Bug::LostManifestStaysComplete) {
             return Ok(());
         }

@@ -114,7 +114,6 @@ impl Served<'_> {
             groups.close().await,
             share_state.close().await,
         ];
-        #[cfg(feature = "bugs")]
         let _closed = (!bugs::is_planted(bugs::Bug::PointWithoutPause)).then_some(_closed);
         led.retain_mut(|led| !led.is_shard || led.cut());
         self.await_step(Step::Cut(NextStep {})).await?;

@@ -104,7 +104,6 @@ impl Walk<'_> {
     /// The listing also lacks objects that were written while it ran, so only a read proves a loss.
     async fn find_lost(&self, object: NeededObject) -> Result<Option<Lost>, BucketError> {
         let checked = match self.listing.objects.get(object.name()) {
-            #[cfg(feature = "bugs")]
             Some(_) if bugs::is_planted(bugs::Bug::SweepIgnoresSizes) => Ok(()),
             Some((_, size)) => object.check_size(*size),
             None => self.bucket.get(object.name(), Some(0..1)).await.map(drop),

@@ -139,7 +139,6 @@ impl PendingOffsets {
     }
 
     /// The last pending offset of a partition, unless a later record has replaced it.
-    #[cfg(feature = "bugs")]
     pub(super) fn latest(
         &self,
         group_id: &str,

@@ -277,7 +277,6 @@ fn check_writer(stored: &ShareState, write: &StateWrite) -> Result<(), ErrorCode
 }
 
 fn is_fencing() -> bool {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::ShareStateNotFenced) {
         return false;
     }

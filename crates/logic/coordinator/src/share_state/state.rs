@@ -161,7 +161,6 @@ impl ShareState {
 
     /// Forgets the records from `end` on, because others take their offsets. Returns whether the state had any.
     pub fn cut_to(&mut self, end: Offset) -> bool {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::ShareStartAboveCut) {
             return false;
         }

@@ -28,7 +28,6 @@ impl TransactionShard {
     /// (TXCO-1). Each job is returned once.
     pub fn take_marker_jobs(&mut self) -> Vec<MarkerJob> {
         let committed = self.high_watermark;
-        #[cfg(feature = "bugs")]
         let committed = if bugs::is_planted(bugs::Bug::MarkersBeforeCommit) {
             Offset(i64::MAX)
         } else {
@@ -66,7 +65,6 @@ impl TransactionShard {
             && entry.offset == job.prepared_at
         {
             entry.metadata.partitions.remove(partition);
-            #[cfg(feature = "bugs")]
             if bugs::is_planted(bugs::Bug::CompleteWithoutMarker) {
                 entry.metadata.partitions.clear();
             }

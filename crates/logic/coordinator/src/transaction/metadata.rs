@@ -123,7 +123,6 @@ impl TransactionMetadata {
             version,
             ..self.clone()
         };
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::NoRaiseAtAbort) {
             return Self {
                 version: TransactionVersion::V1,

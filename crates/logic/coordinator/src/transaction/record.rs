@@ -43,7 +43,6 @@ impl TransactionMetadata {
         let id = |tag, id: Option<ProducerId>| id.map(|id| (tag, Writer::structure().i64(id.0).finish()));
         let is_v2 = self.version == TransactionVersion::V2;
         let next = self.next_producer_id;
-        #[cfg(feature = "bugs")]
         let next = next.filter(|_| !bugs::is_planted(bugs::Bug::NextProducerIdNotStored));
         // Until the producer id first changes, Kafka writes the current id into the field for the previous id.
         let first = (feature_level > 0).then_some(self.producer.id);

@@ -294,7 +294,6 @@ impl CoordinatorShard for TransactionShard {
 
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self> {
         self.first_producer_id = cluster.first_producer_id();
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::PrepareNotResumed) {
             self.unsent.clear();
         }

@@ -22,7 +22,6 @@ pub fn mark_history(
     };
     let mut records = vec![mark.into()];
     let moves_ids = !image.next_producer_id().is_random();
-    #[cfg(feature = "bugs")]
     let moves_ids = moves_ids && !bugs::is_planted(bugs::Bug::MirrorSharesProducerIds);
     if moves_ids {
         let moved = ProducerIds {

@@ -22,7 +22,6 @@ pub struct AclChanges {
 impl AclChanges {
     /// Removes nothing, because the source has lost its topics. The absence of an ACL is no proof of its removal then.
     pub fn keep_after_loss(&mut self) {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::AclsFollowEmptySource) {
             return;
         }

@@ -54,7 +54,6 @@ impl BareEnd {
 impl Proof {
     /// The batches up to the first gap that isn't proven, with the abort markers between them.
     pub(crate) fn admit(&self, log: &LocalLog, batches: Vec<Batch>) -> Result<Vec<Batch>, Problem> {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::MirrorTrustsOldRetention) {
             return Ok(batches);
         }

@@ -190,7 +190,6 @@ impl ProducerStates {
         // At producer epoch `i16::MAX`, a marker may have its transaction's epoch, because the coordinator can't raise
         // the epoch any further.
         let same_epoch = header.producer_epoch == entry.producer_epoch && header.producer_epoch.0 != i16::MAX;
-        #[cfg(feature = "bugs")]
         let same_epoch = same_epoch && !bugs::is_planted(bugs::Bug::EqualEpochMarker);
         if transaction_version >= EPOCH_BUMP_TRANSACTION_VERSION
             && same_epoch

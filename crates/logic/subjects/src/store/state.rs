@@ -82,7 +82,6 @@ impl State {
             }
             (Key::ClearSubject { subject }, Some(_)) => self.clear(subject.as_deref()),
             (Key::Noop { subject: Some(subject) }, Some(value)) if subject.starts_with(RETIRED_PREFIX) => {
-                #[cfg(feature = "bugs")]
                 if bugs::is_planted(bugs::Bug::SchemaIdFromLiveSchemas) {
                     return Ok(());
                 }

@@ -76,7 +76,6 @@ impl Point {
 
     /// Adds the partitions whose loss this point's round has found. `complete_ms` is the time of the last complete point.
     pub fn note_loss(&mut self, partitions: Vec<String>, complete_ms: i64) {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::CopyFollowsLoss) {
             return;
         }

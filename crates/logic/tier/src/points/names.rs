@@ -71,7 +71,6 @@ pub fn adoption_name(heir: &str) -> String {
 /// The name of a manifest's second copy. `None` for another object.
 #[must_use]
 pub fn spare_name(name: &str) -> Option<String> {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::LostManifestStaysComplete) {
         return None;
     }

@@ -171,7 +171,6 @@ impl BatchCheck {
         };
         budget.work -= least_work;
         self.batch.check_for_append(&self.rules)?;
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::RecordsNotChecked) {
             return Ok(Some(CheckedRecords {
                 largest_timestamp: self.batch.header.max_timestamp,

@@ -108,7 +108,6 @@ fn the_batches_of_a_request_share_a_limit() {
     assert_eq!(refusal(zeros(1000, Compression::None)), None);
 }
 
-#[cfg(feature = "bugs")]
 #[test]
 fn only_the_walk_finds_bytes_that_are_no_records() {
     let mut bytes = batch(&[Some("a")]).to_vec();

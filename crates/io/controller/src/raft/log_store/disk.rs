@@ -270,7 +270,6 @@ impl Disk {
                 } else {
                     SlotFile::write_durably
                 };
-                #[cfg(feature = "bugs")]
                 let write = if bugs::is_planted(bugs::Bug::VoteWithoutSync) {
                     SlotFile::write_soon
                 } else {

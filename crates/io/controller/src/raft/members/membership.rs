@@ -79,7 +79,6 @@ impl Node {
             .filter(|(other, known)| known.node_id == member.node_id && **other != id)
             .map(|(other, known)| (*other, known.clone()))
             .collect();
-        #[cfg(feature = "bugs")]
         let former = if bugs::is_planted(bugs::Bug::TwoVotersOfOneId) {
             Vec::new()
         } else {

@@ -66,7 +66,6 @@ async fn a_follower_that_diverged_below_the_log_start_copies_the_whole_batch() {
     }
 }
 
-#[cfg(feature = "bugs")]
 #[tokio::test(start_paused = true)]
 async fn a_follower_that_refuses_every_batch_backs_off_and_is_a_finding_until_it_progresses() {
     let (leader, follower) = deleted_into_a_batch(0).await;
@@ -137,7 +136,6 @@ async fn an_old_log_gets_no_records_while_the_leader_has_an_old_isr() {
     assert_eq!(follower.table(), leader.table());
 }
 
-#[cfg(feature = "bugs")]
 #[tokio::test(start_paused = true)]
 async fn without_the_horizon_a_deleted_key_comes_back() {
     let (leader, follower) = away_during_a_deletion().await;

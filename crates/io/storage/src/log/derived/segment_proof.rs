@@ -123,7 +123,6 @@ impl TrustedSegment<'_> {
     /// Reads `.txnindex`. Returns whether it matches the evidence.
     fn prove_aborted(&self, proof: &mut SegmentProof) -> Result<bool, LogError> {
         let content = read_derived(self.files.fs(), &self.files.path(self.base_offset, TXN_INDEX))?;
-        #[cfg(feature = "bugs")]
         if content.is_none() && bugs::is_planted(bugs::Bug::TrustMissingIndexes) {
             proof.aborted_end = self.trusted;
             return Ok(true);

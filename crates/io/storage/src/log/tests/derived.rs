@@ -251,7 +251,6 @@ fn outdated_evidence_is_not_trusted() {
     assert_eq!(answers(&open(&disk, &config(), input)), expected);
 }
 
-#[cfg(feature = "bugs")]
 #[test]
 fn trusting_a_missing_transaction_index_changes_the_answers() {
     let (disk, log) = built(0);

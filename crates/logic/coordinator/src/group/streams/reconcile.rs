@@ -92,9 +92,7 @@ fn unreleased<'a>(
     let is_held_as = |task: &Task, role: Role| {
         group.other_holders(&task.in_role(role), member_id).any(|other| {
             let is_sibling = other.metadata.process_id == member.metadata.process_id;
-            #[cfg(feature = "bugs")]
             let is_sibling = is_sibling && !bugs::is_planted(bugs::Bug::StreamsProcessHoldsTaskTwice);
-            #[cfg(feature = "bugs")]
             if bugs::is_planted(bugs::Bug::StreamsTaskGivenBeforeRevoked) {
                 return is_sibling;
             }

@@ -60,7 +60,6 @@ pub(super) fn is_optional(reason: MoveReason) -> bool {
 /// Whether the broker is to be unregistered as soon as it has stopped.
 pub(super) fn is_drained(image: &MetadataImage, id: BrokerId) -> bool {
     let is_empty = image.replicas_on(id) == 0;
-    #[cfg(feature = "bugs")]
     let is_empty = is_empty || bugs::is_planted(bugs::Bug::BalanceRemovesBrokerEarly);
     is_empty && image.broker_mode(id) == BrokerMode::Drain && image.is_to_be_removed(id)
 }
@@ -111,7 +110,6 @@ fn start(image: &MetadataImage, order: &MoveOrder, context: &ControlContext<'_>)
             0
         },
     };
-    #[cfg(feature = "bugs")]
     let removing = if bugs::is_planted(bugs::Bug::BalanceDropsReplicaEarly) {
         Vec::new()
     } else {

@@ -88,7 +88,6 @@ fn renewal(id: TopicIdPartition, partition: &PartitionRegistration, renewed: &Re
 
 /// The leader epoch for a partition whose source is in `source_epoch`.
 pub(super) fn above(source_epoch: i32) -> i32 {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::MirrorEpochNotRaised) {
         return 0;
     }

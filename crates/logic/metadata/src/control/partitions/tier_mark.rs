@@ -50,7 +50,6 @@ fn next_mark(image: &MetadataImage, leader: BrokerId, proposal: &MarkProposal) -
     let new = proposal.mark.as_ref()?;
     let partition = image.partition(partition_from(&new.topic_id, new.index).ok()?)?;
     let is_leader = partition.leader == Some(leader) && partition.leader_epoch.0 == proposal.leader_epoch;
-    #[cfg(feature = "bugs")]
     let is_leader = is_leader || bugs::is_planted(bugs::Bug::TierMarkNotFenced);
     let old = partition.tier.clone().unwrap_or_default();
     let is_valid = (0..=new.end_offset).contains(&new.start_offset)

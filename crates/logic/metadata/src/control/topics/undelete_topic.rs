@@ -163,7 +163,6 @@ fn config_records(
     request: &UndeleteTopicRequest,
     context: &ControlContext<'_>,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
-    #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::UndeleteForgetsConfigs) {
         return Ok(Vec::new());
     }

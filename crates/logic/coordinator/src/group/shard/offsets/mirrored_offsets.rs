@@ -310,7 +310,6 @@ impl GroupShard {
         }
         // A new leader's high watermark can be behind for a moment. That is no reason to rewind an earlier copy.
         let limit = copy.map_or(log.replicated, |copy| copy.offset.min(log.end).max(log.replicated));
-        #[cfg(feature = "bugs")]
         let limit = if bugs::is_planted(bugs::Bug::MirrorOffsetAboveEnd) {
             source.offset
         } else {
@@ -348,7 +347,6 @@ impl GroupShard {
         if self.groups.share(group_id).is_some() || group_id.len().max(source.metadata.len()) > MAX_STRING_BYTES {
             return Some(CopyOutcome::Unfit);
         }
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::MirrorRewindsGroup) {
             return None;
         }

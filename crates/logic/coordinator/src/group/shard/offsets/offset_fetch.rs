@@ -105,7 +105,6 @@ impl GroupShard {
         let is_current =
             |topic: &TopicName, committed: &CommittedOffset| !is_of_deleted_topic(topic, committed.topic_id, cluster);
         let read = |topic: &TopicName, partition, committed| {
-            #[cfg(feature = "bugs")]
             if bugs::is_planted(bugs::Bug::PendingOffsetsShown) {
                 let pending = self.pending_offsets.latest(&request.group_id, topic, partition);
                 return fetched(topic, partition, pending.or(committed));

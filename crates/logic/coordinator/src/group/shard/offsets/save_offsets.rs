@@ -163,7 +163,6 @@ impl GroupShard {
         deleted: &[CommittedTopic],
         cluster: &dyn ClusterView,
     ) -> Vec<CoordinatorRecord> {
-        #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::DeletedTopicSavesNoOffsets) {
             return Vec::new();
         }

@@ -93,7 +93,6 @@ fn a_members_own_task_changes_its_role_in_one_heartbeat() {
     assert_eq!(b.tasks, tasks(&[0, 1], &[]));
 }
 
-#[cfg(feature = "bugs")]
 #[test]
 #[should_panic(expected = "STR-1")]
 fn a_task_that_is_given_before_it_is_revoked_is_noticed() {
@@ -101,7 +100,6 @@ fn a_task_that_is_given_before_it_is_revoked_is_noticed() {
     an_active_task_moves_only_after_its_owner_has_revoked_it();
 }
 
-#[cfg(feature = "bugs")]
 #[test]
 #[should_panic(expected = "STR-3")]
 fn a_process_that_holds_a_task_twice_is_noticed() {
