@@ -168,6 +168,22 @@ pub enum Bug {
     SchemaMissIsCached,
     /// One sync covers all of a file's unsynced bytes, and a call that takes 10 s fails its directory.
     LongSyncFailsDisk,
+    /// A topic is replaced although a transaction is open in it, so the transaction's marker misses the log.
+    ReplaceIgnoresTransactions,
+    /// A rescue by topic id also takes the logs of deleted topics with the same name.
+    RescueIgnoresId,
+    /// A mirror keeps a group's offset that the source no longer has, and lets the group move.
+    MirrorKeepsRemovedOffset,
+    /// An undeleted topic forgets the mirror that it came from, so a copy back skips its records.
+    UndeleteForgetsMirror,
+    /// An undelete creates the topic without claiming the kept logs for it.
+    UndeleteSkipsClaims,
+    /// A rescue creates the topic before it claims the logs, so the brokers begin with empty ones.
+    RescueCreatesBeforeClaim,
+    /// A planned stop that gives up reports success, although its topics are mirrored again.
+    AbandonedStopCountsAsDone,
+    /// A repeated copy back ignores what earlier runs have copied, and writes those records again.
+    CopyBackForgetsEarlierRuns,
 }
 
 impl Bug {
