@@ -56,6 +56,9 @@ impl TransactionCalls {
             if image.level() < Level::RECOVERY || image.topic_by_id(*id).is_some() {
                 continue;
             }
+            if bugs::is_planted(bugs::Bug::ReplaceIgnoresTransactions) && image.kept_topic(*id).is_none() {
+                continue;
+            }
             let mut stored = stored.lock().await;
             if !stored.contains(id) {
                 let outcome = StoredOutcome {
@@ -109,6 +112,7 @@ impl TransactionCalls {
                 Ok(Outcome::Ongoing { is_tracked: true }) => return TransactionFate::Ongoing,
                 Ok(Outcome::Stored { committed: true }) => return TransactionFate::Committed,
                 Ok(Outcome::Stored { committed: false }) => return TransactionFate::Aborted,
+                Ok(_) if bugs::is_planted(bugs::Bug::ReplaceIgnoresTransactions) => return TransactionFate::Ongoing,
                 Err(_) if image.topic(TRANSACTIONS_TOPIC).is_some() => sleep(FORESEE_PAUSE).await,
                 Ok(_) | Err(_) => return TransactionFate::Unknown,
             }

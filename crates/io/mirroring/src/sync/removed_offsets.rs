@@ -42,6 +42,9 @@ impl<'a> Surplus<'a> {
                 shards.push(shard);
             }
         }
+        if bugs::is_planted(bugs::Bug::MirrorKeepsRemovedOffset) {
+            missing.clear();
+        }
         let (shared, offsets): (Vec<_>, Vec<_>) = missing.into_iter().partition(|held| held.is_share);
         let mut surplus = Self {
             mirrors,

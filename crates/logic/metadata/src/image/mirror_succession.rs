@@ -75,6 +75,9 @@ impl MetadataImage {
 
     /// Below level 5, the image must equal that of release 0.4.
     fn as_removed(&self, topic: &TopicImage) -> Option<MirrorTopic> {
+        if bugs::is_planted(bugs::Bug::UndeleteForgetsMirror) {
+            return None;
+        }
         let state = self.mirror_topic(topic.id)?;
         let epochs = topic
             .partitions
