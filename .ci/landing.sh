@@ -52,12 +52,13 @@ section_manual() {
   check 'the manual' bash docs/site/check.sh
 }
 
-# The README's test command. Logic: unit tests, the model, some fuzzing.
+# The README's test command, with the profile that the other sections share. Then the other unit tests, the model, some fuzzing.
 # Then the cluster tests, which include the stored data and the interface list of every release.
 section_tests() {
   install_compiler
   install_faults
-  cargo xtask test
+  step 'cargo test' cargo test --locked --config .cargo/tests.toml
+  step 'the other tests' cargo xtask test --rest
 }
 
 # A few seeds of each workload of the simulation. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.

@@ -5,7 +5,7 @@
 //! * LAYER-2: a third-party crate that is listed in `doors` is used only in the folders of its row.
 //! * LAYER-3: crates/logic is pure ([`crate::purity`]).
 //! * LAYER-5: tests compile each outside crate with one set of features ([`crate::workspace_hack`]).
-//! * LAYER-6: only crates/testing depends on crates/testing.
+//! * LAYER-6: only tests depend on crates/testing.
 //!
 //! It also checks that each invariant id has one meaning ([`crate::invariant_ids`]).
 
@@ -15,7 +15,7 @@ use std::path::Path;
 use anyhow::Context;
 
 use crate::invariant_ids::check_ids;
-use crate::metadata::{Package, packages};
+use crate::metadata::{DependencyKind, Package, packages};
 use crate::sources::{Source, sources};
 use crate::table::{Row, table};
 use crate::workspace_hack::{HACK, check_features};
@@ -80,7 +80,10 @@ fn check_testing(packages: &[Package]) -> Vec<String> {
     let (testing, product): (Vec<_>, Vec<_>) = packages.iter().partition(|package| is_below(&package.folder, TESTING));
     let mut violations = Vec::new();
     for package in product {
-        let inside = package.dependencies.iter().filter(|dependency| dependency.inside);
+        let inside = package
+            .dependencies
+            .iter()
+            .filter(|it| it.inside && it.kind != DependencyKind::Dev);
         for dependency in inside.filter(|dependency| testing.iter().any(|test| test.name == dependency.name)) {
             violations.push(format!(
                 "{} may not depend on {} of {TESTING}",

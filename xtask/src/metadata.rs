@@ -40,6 +40,24 @@ pub(crate) enum DependencyKind {
 
 /// All crates of the workspace with their direct dependencies.
 pub(crate) fn packages(root: &Path) -> anyhow::Result<Vec<Package>> {
+    list(&document(root)?, "packages")?
+        .iter()
+        .map(|package| read_package(root, package))
+        .collect()
+}
+
+/// The names of the crates that cargo selects without an option.
+pub(crate) fn default_members(root: &Path) -> anyhow::Result<Vec<String>> {
+    let document = document(root)?;
+    let ids = list(&document, "workspace_default_members")?;
+    list(&document, "packages")?
+        .iter()
+        .filter(|package| ids.contains(&package["id"]))
+        .map(|package| Ok(text(package, "name")?.to_owned()))
+        .collect()
+}
+
+fn document(root: &Path) -> anyhow::Result<Value> {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--format-version", "1", "--no-deps", "--offline"])
         .current_dir(root)
@@ -50,11 +68,7 @@ pub(crate) fn packages(root: &Path) -> anyhow::Result<Vec<Package>> {
         "cargo metadata: {}",
         String::from_utf8_lossy(&output.stderr)
     );
-    let document: Value = serde_json::from_slice(&output.stdout)?;
-    list(&document, "packages")?
-        .iter()
-        .map(|package| read_package(root, package))
-        .collect()
+    Ok(serde_json::from_slice(&output.stdout)?)
 }
 
 fn read_package(root: &Path, package: &Value) -> anyhow::Result<Package> {

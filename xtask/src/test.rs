@@ -11,6 +11,7 @@ use clap::{Args, ValueEnum};
 
 use crate::cargo::{Steps, cargo, run};
 use crate::klamm_binary::{Profile, klamm_binary};
+use crate::metadata::default_members;
 
 /// Cluster tests mostly wait, so more of them run at a time than there are cores.
 const CLUSTERS_PER_TWO_CORES: usize = 3;
@@ -35,6 +36,9 @@ pub(crate) struct Options {
     /// Run the tests that are otherwise left out: the simulation, and the long cluster tests
     #[arg(long, conflicts_with = "group")]
     long: bool,
+    /// Leave out the crates that a plain `cargo test` runs
+    #[arg(long)]
+    rest: bool,
     /// Only build the tests
     #[arg(long)]
     no_run: bool,
@@ -62,13 +66,17 @@ impl Group {
         }
     }
 
-    fn cargo_test(self, root: &Path) -> Command {
+    fn cargo_test(self, root: &Path, options: &Options) -> anyhow::Result<Command> {
         let selection = match self {
             Self::Logic => "--workspace --exclude cluster --exclude sim --tests",
             Self::Sim => "--package sim --lib",
             Self::Cluster => "--package cluster --tests",
         };
-        cargo(root, &format!("test --locked {selection}"))
+        let mut command = cargo(root, &format!("test --locked {selection}"));
+        if self == Self::Logic && options.rest {
+            command.args(default_members(root)?.iter().map(|name| format!("--exclude={name}")));
+        }
+        Ok(command)
     }
 }
 
@@ -97,14 +105,14 @@ pub(crate) fn test(root: &Path, options: &Options) -> anyhow::Result<()> {
         steps.step("build klamm", || klamm_binary(root, Profile::Dev).map(drop))?;
     }
     for group in groups {
-        let mut build = group.cargo_test(root);
+        let mut build = group.cargo_test(root, options)?;
         steps.step(&format!("build {} tests", group.name()), || run(build.arg("--no-run")))?;
     }
     if options.no_run {
         return Ok(());
     }
     let test_group = |group: &Group| {
-        let mut tests = group.cargo_test(root);
+        let mut tests = group.cargo_test(root, options)?;
         tests.args([
             "--no-fail-fast",
             "--config",
