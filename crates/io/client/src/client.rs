@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, RequestHeader};
 use wire::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes};
-use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, NotKafka, check_response, codec_version, skip_tagged_fields};
+use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, NotKafka, check_response, skip_tagged_fields};
 
 use crate::{ClientError, ConnectError, Connector, Opened, Pipe};
 
@@ -238,15 +238,13 @@ impl Client {
             });
         };
         let mut body = self.exchange(request, version, Deadline::after(timeout)).await?;
-        self.decode_response::<R>(codec_version(R::KEY, version), &mut body)
+        self.decode_response::<R>(version, &mut body)
     }
 
-    /// The oldest and newest version in which the codec (`kafka-protocol`) has both request `R` and its response.
+    /// The oldest and newest version in which this client can send request `R` and read its response.
     fn versions<R: Request>() -> (i16, i16) {
         let (request, response) = (R::VERSIONS, <R::Response as Message>::VERSIONS);
-        // ListOffsets 11 has the fields of version 10. Brokers refuse its special timestamp -6 in older versions.
-        let beyond_codec = if R::KEY == ApiKey::ListOffsets as i16 { 11 } else { 0 };
-        let newest = request.max.min(response.max).max(beyond_codec);
+        let newest = request.max.min(response.max).min(newest_sent(R::KEY));
         (request.min.max(response.min), newest)
     }
 
@@ -254,7 +252,7 @@ impl Client {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str(SOFTWARE_NAME))
             .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-        let newest = ApiVersionsRequest::VERSIONS.max;
+        let newest = newest_sent(ApiVersionsRequest::KEY);
         let mut body = self.exchange(&request, newest, deadline).await?;
         if !is_unsupported_version(&body) {
             return self.ranges_of(newest, &mut body);
@@ -402,7 +400,7 @@ impl Client {
         header
             .encode(&mut frame, call.request_header)
             .map_err(|error| refuse(error.to_string()))?;
-        body(&mut frame, codec_version(call.key, call.version)).map_err(|error| refuse(error.to_string()))?;
+        body(&mut frame, call.version).map_err(|error| refuse(error.to_string()))?;
         let size = i32::try_from(frame.len() - 4).map_err(|_| refuse("it is larger than 2 GiB".to_owned()))?;
         if let Some(prefix) = frame.first_chunk_mut::<4>() {
             *prefix = size.to_be_bytes();
@@ -444,7 +442,7 @@ struct Call {
     response_header: i16,
 }
 
-/// Appends a request's body to its frame, in a version of the codec.
+/// Appends a request's body to its frame, in the given version.
 type Body<'a> = &'a dyn Fn(&mut BytesMut, i16) -> anyhow::Result<()>;
 
 /// The time by which a call must end, and the timeout from which that time was computed.
@@ -469,6 +467,20 @@ impl Deadline {
             step,
             timeout: self.timeout,
         }
+    }
+}
+
+/// Limits the version of the APIs whose later versions have fields that the callers don't set or read.
+fn newest_sent(api_key: i16) -> i16 {
+    match ApiKey::try_from(api_key) {
+        // The next versions of these three identify topics by id, and the codec would silently drop the names.
+        Ok(ApiKey::OffsetCommit | ApiKey::OffsetFetch) => 9,
+        Ok(ApiKey::TxnOffsetCommit) => 5,
+        Ok(ApiKey::ApiVersions | ApiKey::DescribeLogDirs) => 4,
+        Ok(ApiKey::DeleteGroups) => 2,
+        Ok(ApiKey::WriteTxnMarkers) => 1,
+        Ok(ApiKey::AddRaftVoter) => 0,
+        _ => i16::MAX,
     }
 }
 

@@ -89,6 +89,13 @@ async fn a_call_uses_the_newest_common_version_up_to_the_limit() {
     assert_eq!(*seen.lock().unwrap(), [(18, 4), (3, 8), (3, 5)]);
 }
 
+#[test]
+fn offsets_are_sent_in_the_last_versions_with_topic_names() {
+    assert_eq!(Client::versions::<wire::messages::OffsetCommitRequest>(), (2, 9));
+    assert_eq!(Client::versions::<wire::messages::OffsetFetchRequest>(), (1, 9));
+    assert_eq!(Client::versions::<wire::messages::TxnOffsetCommitRequest>(), (0, 5));
+}
+
 #[tokio::test]
 async fn without_a_common_version_nothing_is_sent_and_the_connection_stays() {
     let (address, _seen, _broker) = broker(usual).await;

@@ -36,7 +36,7 @@ impl Chain {
     }
 
     /// The message as slices, in order. No slice is empty.
-    pub(crate) fn into_chunks(self) -> Vec<Bytes> {
+    fn into_chunks(self) -> Vec<Bytes> {
         let mut fields = self.fields.freeze();
         let mut chunks = Vec::with_capacity(2 * self.records.len() + 1);
         let mut cut = 0;

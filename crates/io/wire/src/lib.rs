@@ -14,17 +14,16 @@
 
 mod api_versions;
 mod apis;
-mod beyond_codec;
 mod chain;
 pub mod dead_letter;
 mod decode_guard;
 mod fetch_response;
 mod frame;
-pub mod messages;
 mod metadata_response;
 mod own_tags;
 mod request;
 mod response;
+mod share_fetch_response;
 mod share_window;
 mod varint;
 mod write;
@@ -33,15 +32,12 @@ pub use api_versions::api_versions_fallback;
 pub use apis::{
     ApiKey, ServedApi, advertised_min_version, request_header_version, response_header_version, served_api, served_apis,
 };
-pub use beyond_codec::{
-    TopicReference, codec_version, expected_node, mark_cordoned, marker_transaction_version, topic_reference,
-};
 pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body, check_response};
 pub use fetch_response::{
     FetchAbortedTransaction, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic,
 };
 pub use frame::{FrameError, FrameReader, FrameStep, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
-pub use kafka_protocol::protocol;
+pub use kafka_protocol::{messages, protocol};
 pub use metadata_response::{ancestry_of, encode_metadata_response, encode_metadata_topic};
 pub use own_tags::{
     ACTIVITY_TAG, ANCESTRY_TAG, BALANCE_TAG, CUT_OFF_TAG, EVENTS_TAG, EXPECTED_TOPIC_TAG, FAILED_LOGINS_TAG,
@@ -51,6 +47,7 @@ pub use own_tags::{
 };
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};
+pub use share_fetch_response::{ShareRecords, encode_share_fetch_response};
 pub use share_window::{Blocker, InFlightRange, InFlightState, ShareWindow, WindowOrder};
 pub use varint::skip_tagged_fields;
 pub use write::{write_bare_frame, write_frame, write_frame_with};

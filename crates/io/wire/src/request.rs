@@ -3,14 +3,17 @@
 //! The codec (`kafka-protocol`) allocates arrays with the lengths that the client declares. So the decode guard first
 //! checks every body against its schema (WIRE-1, WIRE-2). Bytes after the last field are ignored, as in Kafka's parser.
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::protocol::Request;
 use thiserror::Error;
 
 use crate::apis::{request_header_version, served_api};
-use crate::beyond_codec::{request_codec_version, request_for_codec, without_null_metrics};
 use crate::decode_guard::{GuardError, check_body, check_header};
 use crate::messages::ApiKey;
+
+/// The size of the fields before the metrics in a PushTelemetry request: the client instance id, the subscription id,
+/// `terminating`, and the compression type.
+const BEFORE_METRICS: usize = 16 + 4 + 1 + 1;
 
 /// The header of a request (Kafka's `RequestHeader`, versions 1 and 2).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -116,11 +119,10 @@ pub fn decode_header(frame: &mut Bytes) -> Result<RequestHeader, DecodeError> {
 /// [`crate::served_apis`], [`DecodeError::Malformed`] for an invalid body.
 pub fn decode_body<T: Request>(version: i16, body: Bytes) -> Result<T, DecodeError> {
     let mut body = checked_body(T::KEY, version, body)?;
-    T::decode(&mut body, request_codec_version(T::KEY, version))
-        .map_err(|error| refused(T::KEY, version, error.to_string()))
+    T::decode(&mut body, version).map_err(|error| refused(T::KEY, version, error.to_string()))
 }
 
-/// Checks a body, and converts it for the codec. It isn't generic, so it is compiled once for all APIs.
+/// Checks a body, and cuts it after its last field. It isn't generic, so it is compiled once for all APIs.
 fn checked_body(api_key: i16, version: i16, mut body: Bytes) -> Result<Bytes, DecodeError> {
     let Some(api) = served_api(api_key) else {
         return Err(DecodeError::UnknownApi { api_key });
@@ -131,8 +133,21 @@ fn checked_body(api_key: i16, version: i16, mut body: Bytes) -> Result<Bytes, De
     body = without_null_metrics(api_key, body);
     let length = check_body(api_key, version, &body).map_err(|error| malformed(api_key, version, error))?;
     body.truncate(length);
-    request_for_codec(api_key, version, body)
-        .ok_or_else(|| refused(api_key, version, "the request ends within a field".to_owned()))
+    Ok(body)
+}
+
+/// Replaces null metrics in a PushTelemetry request by empty bytes. Clients without metrics may send either form, and
+/// the codec refuses the null. Any other request is returned without a copy.
+fn without_null_metrics(api_key: i16, body: Bytes) -> Bytes {
+    let is_null = api_key == ApiKey::PushTelemetry as i16 && body.get(BEFORE_METRICS) == Some(&0);
+    if !is_null {
+        return body;
+    }
+    let mut empty = BytesMut::from(&body[..]);
+    if let Some(length) = empty.get_mut(BEFORE_METRICS) {
+        *length = 1;
+    }
+    empty.freeze()
 }
 
 fn refused(api_key: i16, version: i16, reason: String) -> DecodeError {
@@ -148,5 +163,24 @@ fn malformed(api_key: i16, version: i16, error: GuardError) -> DecodeError {
         api_key,
         version,
         reason: MalformedReason::Guard(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::messages::PushTelemetryRequest;
+
+    #[test]
+    fn null_metrics_become_empty_ones() {
+        let push = |metrics: &[u8]| {
+            let head = [&[7; 16][..], &[0, 0, 0, 9], &[1, 0]].concat();
+            let body = Bytes::from([&head, metrics, &[0]].concat());
+            decode_body::<PushTelemetryRequest>(0, body).unwrap()
+        };
+        let null = push(&[0]);
+        assert!(null.terminating && null.metrics.is_empty());
+        assert_eq!(null, push(&[1]));
+        assert_eq!(push(&[2, 0]).metrics, Bytes::from_static(&[0]));
     }
 }

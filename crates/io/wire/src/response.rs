@@ -9,7 +9,6 @@ use kafka_protocol::protocol::{Encodable, Message, VersionRange};
 use thiserror::Error;
 
 use crate::apis::response_header_version;
-use crate::beyond_codec::{codec_version, response_from_codec};
 
 /// An encoded response: size prefix, header and body.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -102,8 +101,7 @@ fn encode_frame(
     encode: &dyn Fn(&mut BytesMut, i16) -> anyhow::Result<()>,
 ) -> Result<ResponseFrame, EncodeError> {
     let unsupported = EncodeError::UnsupportedVersion { api_key, version };
-    let codec_version = codec_version(api_key, version);
-    if codec_version < versions.min || codec_version > versions.max {
+    if version < versions.min || version > versions.max {
         return Err(unsupported);
     }
     let header_version = response_header_version(api_key, version).ok_or(unsupported)?;
@@ -112,16 +110,10 @@ fn encode_frame(
         version,
         reason,
     };
-    let body_bytes = compute_size(codec_version).map_err(|error| codec(error.to_string()))?;
+    let body_bytes = compute_size(version).map_err(|error| codec(error.to_string()))?;
     let mut buffer = BytesMut::with_capacity(HEADER_BYTES_MAX + body_bytes);
     put_header(&mut buffer, header_version, correlation_id);
-    encode(&mut buffer, codec_version).map_err(|error| codec(error.to_string()))?;
-    if codec_version != version {
-        let header_bytes = SIZE_BYTES + 4 + usize::from(header_version >= 1);
-        let body = buffer.split_off(header_bytes).freeze();
-        let rewritten = response_from_codec(api_key, version, body);
-        buffer.put(rewritten.ok_or_else(|| codec("can't convert the codec's output to this version".to_owned()))?);
-    }
+    encode(&mut buffer, version).map_err(|error| codec(error.to_string()))?;
     let size = frame_size(api_key, buffer.len() - SIZE_BYTES)?;
     if let Some(prefix) = buffer.first_chunk_mut::<SIZE_BYTES>() {
         *prefix = size.to_be_bytes();

@@ -48,7 +48,7 @@ impl Refusals {
         // Every version of the response must be able to encode the refusal. If encoding fails, the broker closes the
         // connection.
         let api = served_api(T::KEY).unwrap();
-        for version in api.min..=api.max.min(T::VERSIONS.max) {
+        for version in api.min..=api.max {
             if request.encode(&mut Vec::new(), version).is_ok() {
                 let fault = self.lone.send(version, &request).await.err();
                 assert!(!matches!(fault, Some(ApiFault::Encode(_))), "{fault:?}");

@@ -151,8 +151,7 @@ where
     answer::<T>(version, respond(&header, response))
 }
 
-/// Decodes a response. If `version` is newer than the codec supports, the codec's newest version is used, which has the
-/// same encoding.
+/// Decodes a response.
 pub(super) fn answer<T: Request>(version: i16, handled: Handled) -> T::Response
 where
     T::Response: Decodable + Message,
@@ -163,7 +162,7 @@ where
     if response_header_version(T::KEY, version) == Some(1) {
         assert_eq!(frame.get_u8(), 0);
     }
-    let response = T::Response::decode(&mut frame, version.min(T::Response::VERSIONS.max)).unwrap();
+    let response = T::Response::decode(&mut frame, version).unwrap();
     assert!(frame.is_empty());
     response
 }

@@ -232,9 +232,8 @@ async fn a_quota_applies_to_the_user_of_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_name_in_the_internal_form_of_an_id_does_not_reveal_the_topic() {
-    let (lone, name) = (member().await, topic(&format!("\0{}", topic_id_of("b").0)));
-    assert!(matches!(wire::topic_reference(&name), wire::TopicReference::Id(_)));
+async fn an_id_in_place_of_a_name_does_not_reveal_the_topic() {
+    let (lone, name) = (member().await, topic(&topic_id_of("b").to_string()));
     let asked = offset_commit_request::OffsetCommitRequestTopic::default()
         .with_name(name.clone())
         .with_partitions(vec![Default::default()]);

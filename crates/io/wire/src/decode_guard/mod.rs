@@ -1,7 +1,7 @@
 //! The decode guard checks the bytes of a request against its schema, before the codec decodes them.
 //!
-//! The codec (kafka-protocol 0.18) allocates each array with the element count that the request declares. Without the
-//! guard, five bytes from any client could declare a huge count, and the failed allocation would abort the process. If
+//! The codec (`kafka-protocol`) only compares an array's count with the remaining bytes, and then allocates that many
+//! structures. So a request could take a hundred times its size, and a failed allocation would abort the process. If
 //! [`check_body`] accepts a body, the body has enough bytes for every declared count, and at most
 //! [`DECODED_ELEMENTS_MAX`] elements.
 //!

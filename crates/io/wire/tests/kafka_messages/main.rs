@@ -1,7 +1,9 @@
-//! The messages of share groups and streams groups have the same bytes as in Kafka 4.4 (MESSAGE-1). `Write.java` wrote
+//! The messages of share groups and streams groups have the same bytes as in Kafka 4.4. `Write.java` wrote
 //! `messages.txt` with Kafka's classes.
 
 #![expect(clippy::unwrap_used, reason = "what test functions call is part of the test")]
+
+mod newest_versions;
 
 use std::any::type_name;
 use std::fmt::Debug;
@@ -87,9 +89,10 @@ fn the_messages_of_streams_groups_are_kafkas() {
 }
 
 #[test]
-fn tagged_fields_are_kept_and_a_field_that_the_version_lacks_is_left_out() {
+fn tagged_fields_are_kept_and_a_field_that_the_version_lacks_is_refused() {
     let tagged = messages::ShareAcknowledgeRequest::default().with_unknown_tagged_field(10_000, Bytes::from("x"));
     let mut bytes = BytesMut::new();
-    tagged.clone().with_is_renew_ack(true).encode(&mut bytes, 1).unwrap();
+    assert!(tagged.clone().with_is_renew_ack(true).compute_size(1).is_err());
+    tagged.encode(&mut bytes, 1).unwrap();
     assert_eq!(decode_body(1, bytes.freeze()), Ok(tagged));
 }

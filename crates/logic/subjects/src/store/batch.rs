@@ -23,7 +23,7 @@ impl State {
             after.replay(&record.key, None)?;
         }
         // The NOOPs come first, so that no prefix of the log has a tombstone without its NOOP (SCH-1).
-        let retired_now = after.unrecorded.iter().filter(|id| !self.unrecorded.contains(id));
+        let retired_now = after.unrecorded.iter().filter(|id| !self.unrecorded.contains(*id));
         let mut records: Vec<Record> = retired_now.map(|id| after.retirement(*id)).collect();
         let mut bytes = BATCH_OVERHEAD + records.iter().chain(&changed).map(size).sum::<usize>();
         // Another registry's hard deletes have no NOOPs. They get the room that is left, the highest id first.

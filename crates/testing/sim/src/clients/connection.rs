@@ -10,8 +10,7 @@ use parking_lot::Mutex;
 use rpc::Link;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
-use types::TopicId;
-use wire::messages::{ApiKey, RequestHeader};
+use wire::messages::RequestHeader;
 use wire::protocol::{Decodable, Encodable, Request, StrBytes};
 use wire::{request_header_version, response_header_version};
 
@@ -134,25 +133,9 @@ fn encode<R: Request + Encodable>(correlation: i32, version: i16, request: &R) -
         .with_client_id(Some(StrBytes::from_static_str("sim")));
     let mut body = BytesMut::new();
     header.encode(&mut body, header_version).map_err(|_| Gone)?;
-    if version == 10 && matches!(ApiKey::try_from(R::KEY), Ok(ApiKey::OffsetCommit | ApiKey::OffsetFetch)) {
-        request.encode(&mut body, 9).map_err(|_| Gone)?;
-        body = with_topic_id(&body).ok_or(Gone)?;
-    } else {
-        request.encode(&mut body, version).map_err(|_| Gone)?;
-    }
+    request.encode(&mut body, version).map_err(|_| Gone)?;
     let mut frame = BytesMut::with_capacity(4 + body.len());
     frame.extend_from_slice(&i32::try_from(body.len()).map_err(|_| Gone)?.to_be_bytes());
     frame.extend_from_slice(&body);
     Ok(frame.freeze())
-}
-
-/// The codec lacks version 10 of the offsets' requests, which differs from 9 only by its topic ids. So the request
-/// names its one topic `topic-id:ID`, and this replaces that name.
-fn with_topic_id(body: &[u8]) -> Option<BytesMut> {
-    let prefix = b"topic-id:";
-    let at = body.windows(prefix.len()).position(|it| it == prefix)?;
-    let (length, before) = body[..at].split_last()?;
-    let (name, after) = body[at..].split_at(usize::from(*length) - 1);
-    let id = TopicId::parse(str::from_utf8(name.strip_prefix(prefix)?).ok()?)?;
-    Some([before, id.0.as_bytes().as_slice(), after].concat().as_slice().into())
 }

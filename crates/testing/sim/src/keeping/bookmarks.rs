@@ -8,7 +8,7 @@ use types::TopicId;
 use wire::OwnCall as _;
 use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use wire::messages::{GroupId, OffsetCommitRequest, OffsetFetchRequest, TopicName};
+use wire::messages::{GroupId, OffsetCommitRequest, OffsetFetchRequest};
 
 use super::undoer::Undoer;
 use crate::transactions::Target;
@@ -31,7 +31,7 @@ impl Undoer {
             self.router.client.clients.history.odd("UNDO-1", why);
         }
         let topic = OffsetCommitRequestTopic::default()
-            .with_name(by_id(id))
+            .with_topic_id(id.0)
             .with_partitions(vec![
                 OffsetCommitRequestPartition::default().with_committed_offset(offset),
             ]);
@@ -111,7 +111,7 @@ impl Undoer {
 
     async fn fetch_bookmark(&mut self, id: TopicId) -> Option<i64> {
         let topic = OffsetFetchRequestTopics::default()
-            .with_name(by_id(id))
+            .with_topic_id(id.0)
             .with_partition_indexes(vec![0]);
         let group = OffsetFetchRequestGroup::default()
             .with_group_id(GroupId(GROUP.into()))
@@ -136,9 +136,4 @@ impl Undoer {
 
 fn bookmark_of(id: TopicId) -> i64 {
     i64::from(id.0.as_fields().0)
-}
-
-/// The name for which the connection sends this id.
-fn by_id(id: TopicId) -> TopicName {
-    TopicName(format!("topic-id:{id}").into())
 }

@@ -338,7 +338,7 @@ fn ranges(acks: &Acks) -> BTreeMap<i32, Vec<(i64, i64, Vec<i8>)>> {
 
 /// Whether a response has exactly its acquired records, ascending, in whole batches with the right checksums.
 fn is_exact(data: &PartitionData) -> bool {
-    let bytes = data.records.to_bytes();
+    let bytes = data.records.clone().unwrap_or_default();
     let acquired = || {
         data.acquired_records
             .iter()
@@ -350,7 +350,7 @@ fn is_exact(data: &PartitionData) -> bool {
 }
 
 fn deliveries(data: &PartitionData, member: MemberNumber, session: usize, exchange: Exchange) -> Vec<Delivery> {
-    let records = records_of(&data.records.to_bytes());
+    let records = records_of(&data.records.clone().unwrap_or_default());
     let acquired = data.acquired_records.iter();
     let offsets = acquired.flat_map(|it| (it.first_offset..=it.last_offset).map(|at| (Offset(at), it.delivery_count)));
     let deliveries = offsets.map(|(offset, count)| Delivery {

@@ -156,7 +156,7 @@ async fn poll(client: &mut Client, shift: &mut Shift) -> Option<()> {
         .with_topics(vec![topic]);
     let response = client.call(node, 1, &request, ANSWER).await.ok()?;
     let data = response.responses.first()?.partitions.first()?;
-    let (acquired, bytes) = (&data.acquired_records, data.records.to_bytes());
+    let (acquired, bytes) = (&data.acquired_records, data.records.clone().unwrap_or_default());
     let offsets: Vec<Offset> = batches(&bytes, Tail::MayBeTruncated)
         .flatten()
         .filter(|batch| !batch.header.is_control())

@@ -9,7 +9,7 @@ use types::{ErrorCode, Uuid};
 use wire::messages::share_fetch_response::AcquiredRecords;
 use wire::messages::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse,
-    share_fetch_request as fetch,
+    share_acknowledge_request as acknowledge, share_fetch_request as fetch,
 };
 use wire::protocol::StrBytes;
 
@@ -71,7 +71,12 @@ impl Call {
                 let request = self.fetch_request(member, wait);
                 client.call(&request, timeout.saturating_add(wait)).await?.into()
             }
-            None => client.call(&self.acknowledge_request(member), timeout).await?.into(),
+            None => {
+                let mut request = self.acknowledge_request(member);
+                // The codec refuses the flag in version 1. Without it, the leader only refuses partitions with a renewal.
+                request.is_renew_ack &= client.version_of::<ShareAcknowledgeRequest>(i16::MAX) != Some(1);
+                client.call(&request, timeout).await?.into()
+            }
         })
     }
 
@@ -105,7 +110,7 @@ impl Call {
             .with_member_id(Some(member.id.clone()))
             .with_share_session_epoch(self.epoch)
             .with_is_renew_ack(self.is_renewal)
-            .with_topics(listed_topics(self.listed))
+            .with_topics(acknowledged_topics(self.listed))
     }
 }
 
@@ -124,6 +129,27 @@ fn listed_topics(listed: BTreeMap<Place, Vec<AckRange>>) -> Vec<fetch::FetchTopi
     });
     let topics = by_topic_id(partitions).map(|(id, partitions)| {
         fetch::FetchTopic::default()
+            .with_topic_id(id)
+            .with_partitions(partitions)
+    });
+    topics.collect()
+}
+
+fn acknowledged_topics(listed: BTreeMap<Place, Vec<AckRange>>) -> Vec<acknowledge::AcknowledgeTopic> {
+    let batch = |range: AckRange| {
+        acknowledge::AcknowledgementBatch::default()
+            .with_first_offset(range.first)
+            .with_last_offset(range.last)
+            .with_acknowledge_types(vec![range.kind])
+    };
+    let partitions = listed.into_iter().map(|((topic, index), ranges)| {
+        let partition = acknowledge::AcknowledgePartition::default()
+            .with_partition_index(index)
+            .with_acknowledgement_batches(ranges.into_iter().map(batch).collect());
+        (topic, partition)
+    });
+    let topics = by_topic_id(partitions).map(|(id, partitions)| {
+        acknowledge::AcknowledgeTopic::default()
             .with_topic_id(id)
             .with_partitions(partitions)
     });
@@ -155,7 +181,7 @@ impl From<ShareFetchResponse> for Answer {
                 place: (topic.topic_id, partition.partition_index),
                 fetch_error_code: partition.error_code,
                 ack_error_code: partition.acknowledge_error_code,
-                batches: partition.records.to_bytes(),
+                batches: partition.records.unwrap_or_default(),
                 acquired: partition.acquired_records,
             })
         });

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use access::{Operation, Resource};
 use coordinator::{GroupRequest, OffsetCommitRequest, OffsetToCommit};
 use metadata::MetadataImage;
-use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use wire::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use wire::messages::{self, OffsetCommitResponse};
-use wire::{TopicReference, topic_reference};
 
 use super::group_answers::{ask, commit_error, owned, pick};
 use crate::apis::access::RequestAccess;
@@ -25,9 +24,6 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut body: messages::OffsetCommitRequest = decode(&header, request.body)?;
     let (mut topics, offsets) = {
         let image = broker.shared.image.load();
-        // The decoder stores a topic id as a specially marked topic name, which a client of an older version could
-        // imitate. Resolving that id would reveal the topic's name in the response, so only versions with topic ids
-        // resolve them.
         if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {
             name_topics(&image, &mut body);
         }
@@ -82,11 +78,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 /// Fills in the names of the topics that the request identifies by id. An unknown id gets an empty name.
 fn name_topics(image: &MetadataImage, body: &mut messages::OffsetCommitRequest) {
     for topic in &mut body.topics {
-        if let TopicReference::Id(id) = topic_reference(&topic.name) {
-            topic.topic_id = id.0;
-            let found = image.topic_by_id(id);
-            topic.name = found.map(|found| wire_topic(&found.name)).unwrap_or_default();
-        }
+        let found = image.topic_by_id(TopicId(topic.topic_id));
+        topic.name = found.map(|found| wire_topic(&found.name)).unwrap_or_default();
     }
 }
 

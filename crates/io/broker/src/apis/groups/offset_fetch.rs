@@ -8,15 +8,13 @@ use coordinator::{FetchedOffset, GroupRequest, OffsetFetchRequest, OffsetFetchRe
 use futures::future::join_all;
 use metadata::MetadataImage;
 use replicas::TRANSACTIONS_TOPIC;
-use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 use wire::messages;
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use wire::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
     OffsetFetchResponseTopics,
 };
-
-use wire::{TopicReference, topic_reference};
 
 use super::group_answers::{ask, owned, pick, wire_group};
 use crate::apis::access::RequestAccess;
@@ -46,14 +44,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let image = broker.shared.image.load_full();
         let known = |group: &OffsetFetchRequestGroup| -> Option<Vec<TopicPartitions>> {
             let known = group.topics.as_ref()?.iter().filter_map(|topic| {
-                let name = match topic_reference(&topic.name) {
-                    // The decoder stores a topic id as a specially marked topic name, which a client of an older
-                    // version could imitate. Resolving that id would reveal the topic's name in the response, so only
-                    // versions with topic ids resolve them.
-                    TopicReference::Id(id) if version >= FIRST_VERSION_WITH_TOPIC_IDS => {
-                        wire_topic(&image.topic_by_id(id)?.name)
-                    }
-                    _ => topic.name.clone(),
+                let name = if version >= FIRST_VERSION_WITH_TOPIC_IDS {
+                    wire_topic(&image.topic_by_id(TopicId(topic.topic_id))?.name)
+                } else {
+                    topic.name.clone()
                 };
                 Some(partitions(&name, &topic.partition_indexes))
             });
@@ -238,9 +232,7 @@ fn group_by_id<'a>(
         found.is_some()
     });
     for topic in asked {
-        let TopicReference::Id(id) = topic_reference(&topic.name) else {
-            continue;
-        };
+        let id = TopicId(topic.topic_id);
         if image.topic_by_id(id).is_some() {
             continue;
         }

@@ -8,11 +8,11 @@ use coordinator::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit};
 use metadata::MetadataImage;
 use replicas::OFFSETS_TOPIC;
 use types::{
-    ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerIdAndEpoch, TopicName, TopicPartition, TransactionVersion,
+    ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicName, TopicPartition,
+    TransactionVersion,
 };
 use wire::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use wire::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-use wire::{TopicReference, topic_reference};
 
 use super::group_answers::{commit_error, owned};
 use crate::apis::access::RequestAccess;
@@ -25,13 +25,14 @@ const FIRST_VERSION_WITH_ABORTABLE: i16 = 4;
 /// From this version on, the group coordinator adds the group's `__consumer_offsets` partition to the transaction
 /// (transaction version 2).
 const FIRST_VERSION_OF_SECOND_PROTOCOL: i16 = 5;
+const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 6;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let version = header.api_version;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: TxnOffsetCommitRequest = decode(&header, request.body)?;
-    let (mut topics, offsets) = check(&broker.shared.image.load(), &access, &body);
+    let (mut topics, offsets) = check(&broker.shared.image.load(), &access, &body, version);
     if !offsets.is_empty() {
         let result = commit(&broker, body, version, offsets).await;
         // Only partitions without an error were sent to the coordinator. Its results are in the same order.
@@ -50,6 +51,7 @@ fn check(
     image: &MetadataImage,
     access: &RequestAccess<'_>,
     body: &TxnOffsetCommitRequest,
+    version: i16,
 ) -> (Vec<TxnOffsetCommitResponseTopic>, Vec<OffsetToCommit>) {
     let permitted = access
         .check(Operation::Write, Resource::transactional_id(&body.transactional_id.0))
@@ -57,14 +59,18 @@ fn check(
     let (mut topics, mut offsets) = (Vec::new(), Vec::new());
     for topic in body.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
         let found = permitted.and_then(|()| {
-            let name = match topic_reference(&topic.name) {
-                TopicReference::Name(name) => name,
-                TopicReference::Id(id) => image.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId)?.name.as_str(),
+            let name = if version >= FIRST_VERSION_WITH_TOPIC_IDS {
+                let found = image.topic_by_id(TopicId(topic.topic_id));
+                found.ok_or(ErrorCode::UnknownTopicId)?.name.as_str()
+            } else {
+                topic.name.0.as_str()
             };
             access.check(Operation::Read, Resource::topic(name))?;
             image.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition)
         });
-        let mut response = TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone());
+        let mut response = TxnOffsetCommitResponseTopic::default()
+            .with_name(topic.name.clone())
+            .with_topic_id(topic.topic_id);
         for asked in &topic.partitions {
             let partition = PartitionIndex(asked.partition_index);
             let error = match found {
@@ -123,7 +129,7 @@ async fn commit(
     let request = OffsetCommitRequest {
         api_version: version,
         group_id: body.group_id.0.to_string(),
-        generation_id: body.generation_id,
+        generation_id: body.generation_id_or_member_epoch,
         member_id: body.member_id.to_string(),
         group_instance_id: owned(body.group_instance_id),
         retention_time_ms: -1,
@@ -171,7 +177,7 @@ mod tests {
 
     use super::*;
     use crate::apis::exchange::text;
-    use crate::apis::fixture::LoneBroker;
+    use crate::apis::fixture::{LoneBroker, topic_id_of};
 
     /// A group whose `__consumer_offsets` partition the test broker leads.
     const GROUP: &str = "c";
@@ -262,6 +268,23 @@ mod tests {
         assert_eq!(lone.ask(7, &fetch).await.topics[0].partitions[0].committed_offset, 7);
         assert_eq!(ask(&lone, 4).await, ErrorCode::InvalidProducerEpoch);
         assert_eq!(write_marker(&lone, 0).await, Err(ErrorCode::InvalidProducerEpoch));
+    }
+
+    #[tokio::test]
+    async fn version_6_finds_and_answers_topics_by_id() {
+        let lone = LoneBroker::with_topics(&["a"]).await;
+        for (name, error) in [
+            ("a", ErrorCode::UnknownTopicOrPartition),
+            ("b", ErrorCode::UnknownTopicId),
+        ] {
+            let topic = TxnOffsetCommitRequestTopic::default()
+                .with_topic_id(topic_id_of(name).0)
+                .with_partitions(vec![TxnOffsetCommitRequestPartition::default().with_partition_index(9)]);
+            let request = TxnOffsetCommitRequest::default().with_topics(vec![topic]);
+            let answered = &lone.ask(6, &request).await.topics[0];
+            assert_eq!(answered.topic_id, topic_id_of(name).0);
+            assert_eq!(answered.partitions[0].error_code, error.code());
+        }
     }
 
     /// KAFKA-12671: offsets written after their transaction's marker would stay pending for ever.

@@ -16,7 +16,7 @@ use metadata::features::KAFKA_FEATURES;
 use types::ErrorCode;
 use wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use wire::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
-use wire::{CUT_OFF_TAG, advertised_min_version, expected_node};
+use wire::{CUT_OFF_TAG, advertised_min_version};
 
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::table;
@@ -28,8 +28,8 @@ const FIRST_VERSION_WITH_ZERO: i16 = 4;
 
 pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let header = request.header;
-    let body: ApiVersionsRequest = decode(&header, request.body.clone())?;
-    if let Err(error) = check_meant(&node, expected_node(header.api_version, &request.body)) {
+    let body: ApiVersionsRequest = decode(&header, request.body)?;
+    if let Err(error) = check_meant(&node, &body) {
         return respond(&header, &ApiVersionsResponse::default().with_error_code(error.code()));
     }
     let named = header.api_version < 3
@@ -59,8 +59,8 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
 /// Checks the cluster id and node id that the client expects at this address (KIP-1242). If the address now belongs to
 /// a different node, the client must bootstrap again instead of using outdated metadata. A request must set both ids or
 /// neither.
-fn check_meant(node: &NodeContext, meant: (Option<String>, i32)) -> Result<(), ErrorCode> {
-    match meant {
+fn check_meant(node: &NodeContext, request: &ApiVersionsRequest) -> Result<(), ErrorCode> {
+    match (request.cluster_id.as_deref(), request.node_id) {
         (None, ..0) => Ok(()),
         (Some(_), ..0) | (None, 0..) => Err(ErrorCode::InvalidRequest),
         (Some(cluster), id) => {

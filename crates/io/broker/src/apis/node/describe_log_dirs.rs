@@ -13,7 +13,7 @@ use wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
-use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG, mark_cordoned};
+use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG};
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
@@ -29,7 +29,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let results = (0..broker.replicas.logs().directory_count()).map(|at| directory(&broker, at, &wanted));
     let mut response = DescribeLogDirsResponse::default().with_results(results.collect());
     for at in broker.replicas.cordoned_directories(&broker.shared.image.load()) {
-        mark_cordoned(&mut response.results[at], header.api_version);
+        response.results[at].is_cordoned = true;
     }
     if body.unknown_tagged_fields.contains_key(&FINDINGS_TAG) {
         let mut findings = [broker.replicas.shared().findings.all(), broker.security.findings()].concat();

@@ -19,7 +19,6 @@ use wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, Produce
 
 use crate::apis::exchange::text;
 use crate::apis::fixture::{LoneBroker, topic_id_of};
-use crate::apis::table::dispatch;
 use crate::{BlockingPool, SystemClock};
 
 fn produce() -> ProduceRequest {
@@ -222,11 +221,8 @@ async fn a_cordoned_directory_is_shown_as_such_and_gets_no_replicas() {
     assert_eq!([0, 1].map(|at| context.replicas.partitions_in(at).len()), [2, 0]);
     assert_eq!(moved(&broker, &path, "a", 0).await, ErrorCode::InvalidReplicaAssignment);
 
-    // The codec lacks version 5. Its response ends with the last directory's flag and two empty lists of tags.
-    let mut request = broker.incoming(4, &DescribeLogDirsRequest::default());
-    request.header.api_version = 5;
-    let response = dispatch(context, request).await.unwrap().unwrap().to_bytes();
-    assert!(response.ends_with(&[1, 0, 0]), "{response:?}");
+    let response = broker.ask(5, &DescribeLogDirsRequest::default()).await;
+    assert_eq!([0, 1].map(|at| response.results[at].is_cordoned), [false, true]);
 }
 
 #[tokio::test]

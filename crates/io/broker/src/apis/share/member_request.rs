@@ -6,10 +6,8 @@ use access::{Operation, Resource};
 use metadata::features::serves_share_groups;
 use queues::{AckFailure, CLOSING_EPOCH, PendingAck, SessionRequest, SessionTurn};
 use share::{AckBatch, check_batches};
-use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicIdPartition, Uuid};
-use wire::messages::share_fetch_request::FetchTopic;
-use wire::messages::share_fetch_response::{LeaderIdAndEpoch, NodeEndpoint};
-use wire::messages::{BrokerId, GroupId};
+use types::{ErrorCode, PartitionIndex, TopicId, TopicIdPartition, Uuid};
+use wire::messages::GroupId;
 use wire::protocol::StrBytes;
 
 use crate::apis::access::RequestAccess;
@@ -26,21 +24,9 @@ const MEMBER_ID_MAX: usize = 36;
 pub(super) struct Acknowledgements<'a>(BTreeMap<TopicIdPartition, Vec<AckBatch<'a>>>);
 
 impl<'a> Acknowledgements<'a> {
-    /// Reads the topics of a request. Clients may name a topic or a partition more than once.
-    pub(super) fn of(topics: &'a [FetchTopic]) -> Self {
-        let mut acknowledgements = Self::default();
-        for topic in topics {
-            for partition in &topic.partitions {
-                let batches = partition.acknowledgement_batches.iter().map(|batch| AckBatch {
-                    first: Offset(batch.first_offset),
-                    last: Offset(batch.last_offset),
-                    types: &batch.acknowledge_types,
-                });
-                let id = partition_id(topic.topic_id, partition.partition_index);
-                acknowledgements.0.entry(id).or_default().extend(batches);
-            }
-        }
-        acknowledgements
+    /// Adds a partition of the request. Clients may name a topic or a partition more than once.
+    pub(super) fn add(&mut self, id: TopicIdPartition, batches: impl Iterator<Item = AckBatch<'a>>) {
+        self.0.entry(id).or_default().extend(batches);
     }
 
     /// Whether the request acknowledges any record.
@@ -60,6 +46,13 @@ pub(super) struct AckAnswer {
     pub(super) id: TopicIdPartition,
     pub(super) error: ErrorCode,
     pub(super) message: Option<StrBytes>,
+}
+
+/// A partition's leader in a response. -1 stands for unknown.
+#[derive(Debug)]
+pub(super) struct CurrentLeader {
+    pub(super) id: i32,
+    pub(super) epoch: i32,
 }
 
 /// A request of a member that may read its group.
@@ -167,34 +160,20 @@ impl<'a> MemberRequest<'a> {
         answers
     }
 
-    /// The id and epoch of the partition's leader, for an answer with this error (KIP-951). -1 stands for unknown.
+    /// The id and epoch of the partition's leader, for an answer with this error (KIP-951).
     pub(super) fn current_leader(
         &self,
         leaders: &mut NamedLeaders,
         id: TopicIdPartition,
         error: ErrorCode,
-    ) -> Option<LeaderIdAndEpoch> {
+    ) -> Option<CurrentLeader> {
         (error == ErrorCode::NotLeaderOrFollower).then(|| {
             replicas::misdirected::note_if_led_elsewhere(&self.broker.shared, id);
             let named = leaders.name(&self.broker.shared.image.load(), id, &self.client.listener);
-            let (leader, epoch) = named.map_or((-1, -1), |(leader, epoch)| (leader.0, epoch.0));
-            LeaderIdAndEpoch::default()
-                .with_leader_id(leader)
-                .with_leader_epoch(epoch)
+            let (id, epoch) = named.map_or((-1, -1), |(leader, epoch)| (leader.0, epoch.0));
+            CurrentLeader { id, epoch }
         })
     }
-}
-
-/// The addresses of the leaders that a response names.
-pub(super) fn node_endpoints(leaders: NamedLeaders) -> Vec<NodeEndpoint> {
-    let endpoints = leaders.endpoints().map(|endpoint| {
-        NodeEndpoint::default()
-            .with_node_id(BrokerId(endpoint.node_id.0))
-            .with_host(text(&endpoint.host))
-            .with_port(endpoint.port)
-            .with_rack(endpoint.rack.as_deref().map(text))
-    });
-    endpoints.collect()
 }
 
 /// Converts a partition from the wire.

@@ -10,14 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use queues::{FetchLimits, OPENING_EPOCH, PartitionRecords, SessionTurn};
-use share::AcquireMode;
+use share::{AckBatch, AcquireMode};
 use tokio::time::{Instant, sleep_until};
-use types::{ErrorCode, TopicIdPartition};
-use wire::messages::share_fetch_response::{AcquiredRecords, PartitionData, ShareFetchableTopicResponse};
-use wire::messages::{Records, ShareFetchRequest, ShareFetchResponse};
+use types::{ErrorCode, Offset, TopicIdPartition};
+use wire::messages::share_fetch_response::{AcquiredRecords, NodeEndpoint, PartitionData, ShareFetchableTopicResponse};
+use wire::messages::{ShareFetchRequest, ShareFetchResponse};
+use wire::{ShareRecords, encode_share_fetch_response};
 
-use super::member_request::{AckAnswer, Acknowledgements, MemberRequest, by_topic, node_endpoints, partition_id};
-use crate::apis::exchange::{Handled, decode, timeout};
+use super::member_request::{AckAnswer, Acknowledgements, MemberRequest, by_topic, partition_id};
+use crate::apis::exchange::{Handled, decode, text, timeout};
 use crate::apis::records::current_leader::NamedLeaders;
 use crate::apis::records::fetch::WAIT_MAX;
 use crate::clients::QuotaKind;
@@ -26,20 +27,24 @@ use crate::context::{ApiRequest, BrokerContext};
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = &request.header;
     let body: ShareFetchRequest = decode(header, request.body.clone())?;
-    let response = answer(&broker, &request, &body).await;
+    let mut records = ShareRecords::new();
+    let response = answer(&broker, &request, &body, &mut records).await;
     let response = response.unwrap_or_else(|error| ShareFetchResponse::default().with_error_code(error.code()));
-    Ok(Some(response.encode_frame(header.api_version, header.correlation_id)?))
+    let frame = encode_share_fetch_response(header.api_version, header.correlation_id, &response, &records)?;
+    Ok(Some(frame))
 }
 
+/// Returns the response without its record batches, which are put into `records`.
 async fn answer(
     broker: &BrokerContext,
     request: &ApiRequest,
     body: &ShareFetchRequest,
+    records: &mut ShareRecords,
 ) -> Result<ShareFetchResponse, ErrorCode> {
     let ids = (body.group_id.as_ref(), body.member_id.as_ref());
     let member = MemberRequest::admit(broker, request, ids, body.share_session_epoch)?;
     let limits = limits(body, broker.config.network.fetch_max_bytes as usize)?;
-    let mut acknowledgements = Acknowledgements::of(&body.topics);
+    let mut acknowledgements = acknowledgements(body);
     if body.share_session_epoch == OPENING_EPOCH && acknowledgements.has_any() {
         return Err(ErrorCode::InvalidRequest);
     }
@@ -62,7 +67,7 @@ async fn answer(
     } else {
         (Vec::new(), Duration::ZERO)
     };
-    Ok(response(&member, &turn.added, acknowledged, fetched)
+    Ok(response(&member, &turn.added, acknowledged, fetched, records)
         .with_throttle_time_ms(i32::try_from(throttle_time.as_millis()).unwrap_or(i32::MAX))
         .with_acquisition_lock_timeout_ms(broker.share_partitions.lock_timeout_ms(member.group)))
 }
@@ -139,12 +144,14 @@ fn response(
     added: &[TopicIdPartition],
     acknowledged: Vec<AckAnswer>,
     fetched: Vec<PartitionRecords>,
+    records: &mut ShareRecords,
 ) -> ShareFetchResponse {
     let mut partitions: BTreeMap<_, _> = added.iter().map(|id| (*id, PartitionData::default())).collect();
     let mut leaders = NamedLeaders::default();
     let mut name_leader = |partition: &mut PartitionData, id, error| {
         if let Some(leader) = member.current_leader(&mut leaders, id, error) {
-            partition.current_leader = leader;
+            partition.current_leader.leader_id = leader.id;
+            partition.current_leader.leader_epoch = leader.epoch;
         }
     };
     for AckAnswer { id, error, message } in acknowledged {
@@ -161,7 +168,8 @@ fn response(
                 .with_delivery_count(range.delivery_count)
         });
         partition.error_code = answer.error.code();
-        (partition.acquired_records, partition.records) = (acquired.collect(), Records(answer.batches));
+        partition.acquired_records = acquired.collect();
+        records.insert(answer.id, answer.batches);
         name_leader(partition, answer.id, answer.error);
     }
     let partitions = partitions
@@ -175,4 +183,30 @@ fn response(
     ShareFetchResponse::default()
         .with_responses(topics.collect())
         .with_node_endpoints(node_endpoints(leaders))
+}
+
+fn acknowledgements(body: &ShareFetchRequest) -> Acknowledgements<'_> {
+    let mut acknowledgements = Acknowledgements::default();
+    for topic in &body.topics {
+        for partition in &topic.partitions {
+            let batches = partition.acknowledgement_batches.iter().map(|batch| AckBatch {
+                first: Offset(batch.first_offset),
+                last: Offset(batch.last_offset),
+                types: &batch.acknowledge_types,
+            });
+            acknowledgements.add(partition_id(topic.topic_id, partition.partition_index), batches);
+        }
+    }
+    acknowledgements
+}
+
+fn node_endpoints(leaders: NamedLeaders) -> Vec<NodeEndpoint> {
+    let endpoints = leaders.endpoints().map(|endpoint| {
+        NodeEndpoint::default()
+            .with_node_id(endpoint.node_id.0.into())
+            .with_host(text(&endpoint.host))
+            .with_port(endpoint.port)
+            .with_rack(endpoint.rack.as_deref().map(text))
+    });
+    endpoints.collect()
 }

@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::streams::{ASSIGNOR_NAME, InternalTopic, Role, TaskOffsets, Tasks, Topology};
+use coordinator::streams::{ASSIGNOR_NAME, InternalTopic, Role, TaskOffsets, Tasks, Topology, by_subtopology};
 use coordinator::{DescribedStreamsGroup, DescribedStreamsMember, GroupRequest, StreamsGroupDescribeRequest};
 use futures::future::join_all;
 use types::ErrorCode;
 use wire::messages::{self, GroupId, streams_group_describe_response as shown};
 
 use super::served::check_served;
-use super::streams_group_heartbeat::wire_tasks;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::apis::groups::group_answers::{ask, check_group, pick, wire_text};
@@ -74,6 +73,15 @@ fn wire_group(group: &DescribedStreamsGroup) -> shown::DescribedGroup {
         .with_topology(group.topology.as_ref().map(wire_topology))
         .with_members(group.members.iter().map(wire_member).collect())
         .with_assignor_name(Some(text(ASSIGNOR_NAME)))
+}
+
+fn wire_tasks(tasks: &Tasks, role: Role) -> Vec<shown::TaskIds> {
+    let lists = by_subtopology(tasks, role).into_iter().map(|(id, partitions)| {
+        shown::TaskIds::default()
+            .with_subtopology_id(text(id))
+            .with_partitions(partitions)
+    });
+    lists.collect()
 }
 
 fn wire_topology(topology: &Topology) -> shown::Topology {

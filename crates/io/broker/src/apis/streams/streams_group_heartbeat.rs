@@ -124,7 +124,7 @@ fn to_response(
         .with_partitions_by_user_endpoint(endpoints.map(|list| list.iter().map(wire_endpoint).collect()))
 }
 
-pub(super) fn wire_tasks(tasks: &Tasks, role: Role) -> Vec<told::TaskIds> {
+fn wire_tasks(tasks: &Tasks, role: Role) -> Vec<told::TaskIds> {
     let lists = by_subtopology(tasks, role).into_iter().map(|(id, partitions)| {
         told::TaskIds::default()
             .with_subtopology_id(text(id))

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use access::{Operation, Resource};
 use types::{ErrorCode, PartitionIndex, ProducerIdAndEpoch, TopicPartition, TransactionMarker, TransactionVersion};
-use wire::marker_transaction_version;
 use wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
@@ -26,7 +25,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             producer: ProducerIdAndEpoch::new(requested.producer_id.0, requested.producer_epoch),
             committed: requested.transaction_result,
             coordinator_epoch: requested.coordinator_epoch,
-            version: TransactionVersion::v2_if(marker_transaction_version(&requested) >= 2),
+            version: TransactionVersion::v2_if(requested.transaction_version >= 2),
         };
         let mut result = WritableTxnMarkerResult::default().with_producer_id(requested.producer_id);
         for topic in requested.topics {

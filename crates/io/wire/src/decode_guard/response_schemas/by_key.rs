@@ -1,6 +1,6 @@
 //! Finds the schema of an API's response.
 
-use super::{groups, node, records, security, topics};
+use super::{groups, node, records, security, share, streams, topics};
 use crate::decode_guard::schema::Schema;
 use crate::messages::ApiKey;
 
@@ -59,6 +59,11 @@ pub(in crate::decode_guard) fn of(api_key: i16) -> Option<&'static Schema> {
         ApiKey::DescribeTopicPartitions => &topics::DESCRIBE_TOPIC_PARTITIONS,
         ApiKey::ShareGroupHeartbeat => &groups::SHARE_GROUP_HEARTBEAT,
         ApiKey::ShareGroupDescribe => &groups::SHARE_GROUP_DESCRIBE,
+        ApiKey::ShareFetch => &share::SHARE_FETCH,
+        ApiKey::ShareAcknowledge => &share::SHARE_ACKNOWLEDGE,
+        ApiKey::StreamsGroupHeartbeat => &streams::STREAMS_GROUP_HEARTBEAT,
+        ApiKey::StreamsGroupDescribe => &streams::STREAMS_GROUP_DESCRIBE,
+        ApiKey::DescribeShareGroupOffsets => &share::DESCRIBE_SHARE_GROUP_OFFSETS,
         ApiKey::AlterShareGroupOffsets => &groups::ALTER_SHARE_GROUP_OFFSETS,
         ApiKey::DeleteShareGroupOffsets => &groups::DELETE_SHARE_GROUP_OFFSETS,
         _ => return None,

@@ -149,7 +149,8 @@ pub(super) const LIST_GROUPS: Schema = Schema::new(
 );
 
 const TXN_OFFSET_COMMIT_TOPICS: &[Field] = &[
-    string("name"),
+    string("name").until(5),
+    uuid("topic_id").since(6),
     structs("partitions", &[int32("partition_index"), int16("error_code")]),
 ];
 
@@ -158,12 +159,15 @@ pub(super) const TXN_OFFSET_COMMIT: Schema = Schema::new(
     &[int32("throttle_time_ms"), structs("topics", TXN_OFFSET_COMMIT_TOPICS)],
 );
 
+const DELETE_GROUPS_RESULTS: &[Field] = &[
+    string("group_id"),
+    int16("error_code"),
+    string("error_message").since(3),
+];
+
 pub(super) const DELETE_GROUPS: Schema = Schema::new(
     2,
-    &[
-        int32("throttle_time_ms"),
-        structs("results", &[string("group_id"), int16("error_code")]),
-    ],
+    &[int32("throttle_time_ms"), structs("results", DELETE_GROUPS_RESULTS)],
 );
 
 pub(super) const OFFSET_DELETE: Schema = Schema::new(

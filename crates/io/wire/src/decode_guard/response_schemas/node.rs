@@ -56,6 +56,7 @@ const DESCRIBE_LOG_DIRS_RESULTS: &[Field] = &[
     structs("topics", DESCRIBE_LOG_DIRS_TOPICS),
     int64("total_bytes").since(4),
     int64("usable_bytes").since(4),
+    boolean("is_cordoned").since(5),
 ];
 
 pub(super) const DESCRIBE_LOG_DIRS: Schema = Schema::new(

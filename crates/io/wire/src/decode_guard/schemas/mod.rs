@@ -9,7 +9,7 @@ mod node;
 mod records;
 mod security;
 mod share;
-mod streams;
+pub(super) mod streams;
 mod topics;
 mod transactions;
 

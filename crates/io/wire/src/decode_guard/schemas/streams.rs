@@ -4,9 +4,9 @@ use crate::decode_guard::schema::{
     Field, Schema, boolean, int8, int16, int16s, int32, int32s, int64, string, strings, structs, structure,
 };
 
-const KEY_VALUE: &[Field] = &[string("key"), string("value")];
+pub(in crate::decode_guard) const KEY_VALUE: &[Field] = &[string("key"), string("value")];
 
-const TOPIC_INFO: &[Field] = &[
+pub(in crate::decode_guard) const TOPIC_INFO: &[Field] = &[
     string("name"),
     int32("partitions"),
     int16("replication_factor"),
@@ -31,11 +31,12 @@ const SUBTOPOLOGY: &[Field] = &[
 
 const TOPOLOGY: &[Field] = &[int32("epoch"), structs("subtopologies", SUBTOPOLOGY)];
 
-const TASK_IDS: &[Field] = &[string("subtopology_id"), int32s("partitions")];
+pub(in crate::decode_guard) const TASK_IDS: &[Field] = &[string("subtopology_id"), int32s("partitions")];
 
-const ENDPOINT: &[Field] = &[string("host"), int16("port")];
+pub(in crate::decode_guard) const ENDPOINT: &[Field] = &[string("host"), int16("port")];
 
-const TASK_OFFSET: &[Field] = &[string("subtopology_id"), int32("partition"), int64("offset")];
+pub(in crate::decode_guard) const TASK_OFFSET: &[Field] =
+    &[string("subtopology_id"), int32("partition"), int64("offset")];
 
 pub(super) static STREAMS_GROUP_HEARTBEAT: Schema = Schema::new(
     0,
@@ -82,7 +83,7 @@ const DESCRIBED_SUBTOPOLOGY: &[Field] = &[string("subtopology_id"), structs("nod
 
 const GLOBAL_STORE: &[Field] = &[structure("source", NODE), structure("processor", NODE)];
 
-const TOPOLOGY_DESCRIPTION: &[Field] = &[
+pub(in crate::decode_guard) const TOPOLOGY_DESCRIPTION: &[Field] = &[
     structs("subtopologies", DESCRIBED_SUBTOPOLOGY),
     structs("global_stores", GLOBAL_STORE),
 ];

@@ -12,16 +12,13 @@ use self::bodies::{Entropy, body_of};
 use self::codec::decode;
 use super::*;
 use crate::apis::served_apis;
-use crate::beyond_codec::request_codec_version;
 use crate::messages::ApiKey;
 
-/// Each supported pair of API key and version, except the versions that the codec must decode as if they were another
-/// version.
+/// Each supported pair of API key and version.
 fn all() -> impl Iterator<Item = (i16, i16)> {
     served_apis()
         .iter()
         .flat_map(|api| (api.min..=api.max).map(|version| (api.key, version)))
-        .filter(|(key, version)| request_codec_version(*key, *version) == *version)
 }
 
 fn violation(key: ApiKey, version: i16, body: &[u8]) -> Violation {
@@ -139,7 +136,6 @@ fn mutilate(body: &mut Vec<u8>, at: usize, byte: u8, kind: usize) {
     }
 }
 
-/// Without the guard, these bodies make the codec abort the process.
 #[test]
 fn a_few_bytes_that_declare_millions_are_refused() {
     let max = [0x7f, 0xff, 0xff, 0xff];

@@ -62,7 +62,7 @@ async fn a_response_has_exactly_the_heads_as_the_log_has_them() {
     let mut member = queue.member("a");
     for heads in [&[0_usize, 2, 4, 5, 8][..], &[1, 3], &[6], &[7]] {
         let response = queue.lone.ask(VERSION, &member.request(99)).await;
-        let sent = records_in(&response.responses[0].partitions[0].records.to_bytes());
+        let sent = records_in(response.responses[0].partitions[0].records.as_ref().unwrap());
         assert_eq!(sent, Vec::from_iter(heads.iter().map(|at| log[*at].clone())));
         for (first, last, _) in acquired(&response) {
             member.must(Accept, first, last).await;

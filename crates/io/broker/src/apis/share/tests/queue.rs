@@ -265,7 +265,7 @@ pub(super) fn acquired(response: &ShareFetchResponse) -> Acquired {
         let ranges = partition.acquired_records.iter();
         let offsets: Vec<i64> = ranges.clone().flat_map(|it| it.first_offset..=it.last_offset).collect();
         let mut sent = Vec::new();
-        for batch in records::batches(&partition.records.to_bytes(), Tail::Whole) {
+        for batch in records::batches(partition.records.as_ref().unwrap(), Tail::Whole) {
             let header = batch.unwrap().header;
             let before = sent.len();
             sent.extend((header.base_offset.0..header.next_offset().0).filter(|offset| offsets.contains(offset)));
