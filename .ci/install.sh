@@ -39,6 +39,8 @@ install_linters() {
   command -v actionlint >/dev/null || GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
 }
 
+install_cargo_deny() { from_conda cargo-deny cargo-deny=0.19.0; }
+
 # For docs/site.
 install_site_tools() {
   from_conda mdbook mdbook=0.5.2

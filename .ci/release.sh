@@ -24,8 +24,10 @@ is_static() {
   headers=$(readelf --program-headers "$KLAMM_BIN") && ! grep INTERP <<<"$headers"
 }
 
-# The binary that ships, and the documentation of the code.
+# The licences of the libraries, the binary that ships, and the documentation of the code.
 section_build() {
+  install_cargo_deny
+  check 'licences, banned crates and sources' cargo-deny --locked --workspace check licenses bans sources
   use_shipped_binary
   check 'the binary is static' is_static
   check 'the binary has no deliberate bugs and no paused clock' has_no_test_features
