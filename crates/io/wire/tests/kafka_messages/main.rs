@@ -10,7 +10,7 @@ use std::fmt::Debug;
 
 use bytes::{Bytes, BytesMut};
 use wire::protocol::{Decodable, Encodable, Request};
-use wire::{decode_body, messages, served_api};
+use wire::{check_response, decode_body, messages, served_api};
 
 /// Kafka's encodings of the message `T` in one version.
 fn samples<T>(version: i16) -> Vec<Bytes> {
@@ -61,6 +61,7 @@ fn check_api<R: Request<Response: Debug> + Debug>() {
             check(&decode_body::<R>(version, sample.clone()).unwrap(), version, &sample);
         }
         for sample in samples::<R::Response>(version) {
+            check_response(R::KEY, version, &sample).unwrap();
             check(
                 &R::Response::decode(&mut sample.clone(), version).unwrap(),
                 version,
