@@ -181,6 +181,7 @@ impl Broker {
             registry,
             tier,
             reader,
+            dialer: Arc::clone(&environment.dialer),
             new_uuid: Arc::clone(new_uuid),
             faults,
         });

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use access::StandardAuthorizer;
 use bytes::Bytes;
+use client::Dialer;
 use config::{BrokerDefaults, ServerConfig};
 use coordinators::{GroupCoordinator, TransactionCalls};
 use login::{Images, NodeSecurity};
@@ -125,6 +126,8 @@ pub struct BrokerContext {
     pub telemetry: Arc<ClientTelemetry>,
     /// The brokers that clients must leave.
     pub(crate) departures: Arc<Departures>,
+    /// Connects to the Kafka listeners of other brokers.
+    pub(crate) dialer: Arc<dyn Dialer>,
     /// The source of random ids, for example for group members.
     pub new_uuid: Arc<dyn NewUuid>,
 }

@@ -4,10 +4,9 @@
 //!
 //! Three checks detect a wrong peer: the limit on the frame size, the connection's first bytes, and the correlation id.
 //! The decode guard then checks the response, so that a broken server can't make the codec allocate without a bound.
-//!
-//! Only encoding and decoding are generic. The other futures are boxed, so that they are compiled once.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
@@ -17,11 +16,12 @@ use tls::HandshakeError;
 use tokio::io::{AsyncWriteExt, ReadBuf};
 use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
-use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, RequestHeader};
-use wire::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes};
-use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, NotKafka, check_response, skip_tagged_fields};
+use wire::messages::{ApiVersionsRequest, RequestHeader};
+use wire::protocol::{Encodable, Request, StrBytes};
+use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, NotKafka, skip_tagged_fields};
 
-use crate::{ClientError, ConnectError, Connector, Opened, Pipe};
+use crate::call::api_name;
+use crate::{ApiRange, Call, ClientError, ConnectError, Connector, Opened, Pipe, Reply};
 
 /// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
 /// partitions takes 10 MB.
@@ -33,21 +33,10 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// The client's software name in `ApiVersions`.
 pub const SOFTWARE_NAME: &str = "klamm";
 
-/// The versions of an API that the broker supports, both ends included.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ApiRange {
-    /// Kafka's API key.
-    pub key: i16,
-    /// The oldest version of the API that the broker supports.
-    pub min: i16,
-    /// The newest version of the API that the broker supports.
-    pub max: i16,
-}
-
 /// A connection to a broker.
 #[derive(Debug)]
 pub struct Client {
-    address: String,
+    address: Arc<str>,
     connection: Connection,
     reader: FrameReader,
     client_id: StrBytes,
@@ -118,6 +107,12 @@ impl Client {
         })
     }
 
+    /// The address that was dialled.
+    #[must_use]
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
     /// The time since the connection was opened.
     #[must_use]
     pub fn age(&self) -> Duration {
@@ -150,7 +145,7 @@ impl Client {
     ) -> BoxFuture<'a, Result<Self, ClientError>> {
         Box::pin(async move {
             let mut client = Self {
-                address: address.to_owned(),
+                address: address.into(),
                 connection,
                 reader: FrameReader::new(RESPONSE_BYTES_MAX),
                 client_id: StrBytes::from_string(client_id.to_owned()),
@@ -201,10 +196,7 @@ impl Client {
     /// The newest version of request `R` that both this client and the broker support, up to `version_max`.
     #[must_use]
     pub fn version_of<R: Request>(&self, version_max: i16) -> Option<i16> {
-        let range = self.ranges.iter().find(|range| range.key == R::KEY)?;
-        let ours = Self::versions::<R>();
-        let newest = range.max.min(ours.1).min(version_max);
-        (newest >= range.min.max(ours.0)).then_some(newest)
+        ApiRange::of::<R>(version_max).newest_in(&self.ranges)
     }
 
     /// Sends a request in the newest common version, and waits for the response.
@@ -212,8 +204,12 @@ impl Client {
     /// # Errors
     /// See [`ClientError`]. If a call fails while sending or receiving, or is cancelled, the connection can't be used
     /// any more. Further calls return [`ClientError::Broken`].
-    pub async fn call<R: Request>(&mut self, request: &R, timeout: Duration) -> Result<R::Response, ClientError> {
-        self.call_up_to(request, i16::MAX, timeout).await
+    pub async fn call<R: Request + Sync>(
+        &mut self,
+        request: &R,
+        timeout: Duration,
+    ) -> Result<R::Response, ClientError> {
+        self.send(Call::new(request, i16::MAX), timeout).await?.decode::<R>()
     }
 
     /// Like [`Client::call`], in a version up to `version_max`. The newest versions of some requests need data that the
@@ -221,46 +217,48 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::call`].
-    pub async fn call_up_to<R: Request>(
+    pub async fn call_up_to<R: Request + Sync>(
         &mut self,
         request: &R,
         version_max: i16,
         timeout: Duration,
     ) -> Result<R::Response, ClientError> {
-        let Some(version) = self.version_of::<R>(version_max) else {
-            let (min, max) = Self::versions::<R>();
-            let max = max.min(version_max);
-            return Err(ClientError::Unsupported {
-                address: self.address.clone(),
-                api: api_name(R::KEY),
-                min,
-                max,
-            });
-        };
-        let mut body = self.exchange(request, version, Deadline::after(timeout)).await?;
-        self.decode_response::<R>(version, &mut body)
+        self.send(Call::new(request, version_max), timeout).await?.decode::<R>()
     }
 
-    /// The oldest and newest version in which this client can send request `R` and read its response.
-    fn versions<R: Request>() -> (i16, i16) {
-        let (request, response) = (R::VERSIONS, <R::Response as Message>::VERSIONS);
-        let newest = request.max.min(response.max).min(newest_sent(R::KEY));
-        (request.min.max(response.min), newest)
+    /// Like [`Client::call`], without the request's type.
+    ///
+    /// # Errors
+    /// As [`Client::call`].
+    pub fn send<'a>(&'a mut self, call: Call<'a>, timeout: Duration) -> BoxFuture<'a, Result<Reply, ClientError>> {
+        Box::pin(async move {
+            let Some(version) = call.api.newest_in(&self.ranges) else {
+                return Err(ClientError::Unsupported {
+                    address: self.address.to_string(),
+                    api: api_name(call.api.key),
+                    min: call.api.min,
+                    max: call.api.max,
+                });
+            };
+            self.exchange(call, version, Deadline::after(timeout)).await?.guarded()
+        })
     }
 
     async fn api_versions(&mut self, deadline: Deadline) -> Result<Vec<ApiRange>, ClientError> {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str(SOFTWARE_NAME))
             .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-        let newest = newest_sent(ApiVersionsRequest::KEY);
-        let mut body = self.exchange(&request, newest, deadline).await?;
-        if !is_unsupported_version(&body) {
-            return self.ranges_of(newest, &mut body);
+        let newest = ApiRange::of::<ApiVersionsRequest>(i16::MAX).max;
+        let reply = self.exchange(Call::new(&request, newest), newest, deadline).await?;
+        if !is_unsupported_version(&reply.body) {
+            return self.ranges_of(reply);
         }
         // A broker that doesn't support the requested version responds in version 0. The response contains the newest
         // `ApiVersions` version that the broker supports (KIP-511). Brokers before Kafka 2.4 omit it, so the client
         // retries with version 0.
-        let fallback = self.decode_response::<ApiVersionsRequest>(0, &mut body)?;
+        let fallback = Reply { version: 0, ..reply }
+            .guarded()?
+            .decode::<ApiVersionsRequest>()?;
         let range = fallback
             .api_keys
             .iter()
@@ -271,18 +269,18 @@ impl Client {
         } else {
             ApiVersionsRequest::default()
         };
-        let mut body = self.exchange(&request, version, deadline).await?;
-        if is_unsupported_version(&body) {
+        let reply = self.exchange(Call::new(&request, version), version, deadline).await?;
+        if is_unsupported_version(&reply.body) {
             return Err(ClientError::Refused {
-                address: self.address.clone(),
+                address: self.address.to_string(),
                 error: ErrorCode::UnsupportedVersion,
             });
         }
-        self.ranges_of(version, &mut body)
+        self.ranges_of(reply)
     }
 
-    fn ranges_of(&mut self, version: i16, body: &mut Bytes) -> Result<Vec<ApiRange>, ClientError> {
-        let response: ApiVersionsResponse = self.decode_response::<ApiVersionsRequest>(version, body)?;
+    fn ranges_of(&mut self, reply: Reply) -> Result<Vec<ApiRange>, ClientError> {
+        let response = reply.guarded()?.decode::<ApiVersionsRequest>()?;
         self.is_cut_off = response.unknown_tagged_fields.contains_key(&CUT_OFF_TAG);
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => Ok(response
@@ -295,47 +293,31 @@ impl Client {
                 })
                 .collect()),
             error => Err(ClientError::Refused {
-                address: self.address.clone(),
+                address: self.address.to_string(),
                 error,
             }),
         }
     }
 
-    fn decode_response<R: Request>(&self, version: i16, body: &mut Bytes) -> Result<R::Response, ClientError> {
-        check_response(R::KEY, version, body).map_err(|error| self.undecodable(R::KEY, version, error.to_string()))?;
-        R::Response::decode(body, version).map_err(|error| self.undecodable(R::KEY, version, error.to_string()))
-    }
-
-    /// Sends a request, and returns the body of the response.
-    fn exchange<R: Request>(
-        &mut self,
-        request: &R,
-        version: i16,
-        deadline: Deadline,
-    ) -> BoxFuture<'_, Result<Bytes, ClientError>> {
-        let call = Call {
-            key: R::KEY,
-            version,
-            request_header: R::header_version(version),
-            response_header: R::Response::header_version(version),
-        };
-        self.send(call, deadline, &|frame, version| request.encode(frame, version))
-    }
-
-    fn send(&mut self, call: Call, deadline: Deadline, body: Body<'_>) -> BoxFuture<'_, Result<Bytes, ClientError>> {
+    /// Sends a request, and returns the body of the response. The decode guard hasn't checked it yet.
+    async fn exchange(&mut self, call: Call<'_>, version: i16, deadline: Deadline) -> Result<Reply, ClientError> {
+        if self.broken {
+            return Err(ClientError::Broken {
+                address: self.address.to_string(),
+            });
+        }
         self.correlation_id = self.correlation_id.wrapping_add(1);
-        let frame = self.encode_request(call, body);
-        Box::pin(async move {
-            if self.broken {
-                return Err(ClientError::Broken {
-                    address: self.address.clone(),
-                });
-            }
-            let mut response = self.send_and_receive(&frame?, deadline).await?;
-            self.strip_header(call, &mut response)?;
-            self.broken = false;
-            Ok(response)
-        })
+        let frame = self.encode_request(call, version)?;
+        let mut reply = Reply {
+            body: self.send_and_receive(&frame, deadline).await?,
+            address: Arc::clone(&self.address),
+            key: call.api.key,
+            version,
+        };
+        let stripped = self.strip_header((call.response_header)(version), &mut reply.body);
+        stripped.map_err(|reason| reply.undecodable(&reason))?;
+        self.broken = false;
+        Ok(reply)
     }
 
     async fn send_and_receive(&mut self, frame: &[u8], deadline: Deadline) -> Result<Bytes, ClientError> {
@@ -358,7 +340,7 @@ impl Client {
             Ok(Ok(())) => {}
             Ok(Err(source)) => {
                 return Err(ClientError::Write {
-                    address: self.address.clone(),
+                    address: self.address.to_string(),
                     source,
                 });
             }
@@ -366,7 +348,7 @@ impl Client {
         }
         let read = timeout_at(deadline.at, self.reader.next(stream)).await;
         let read = read.map_err(|_| deadline.missed(&self.address, "receive"))?;
-        let address = || self.address.clone();
+        let address = || self.address.to_string();
         match read {
             Ok(Some(frame)) => Ok(frame),
             Ok(None) | Err(FrameError::Cut { .. }) => Err(ClientError::Closed { address: address() }),
@@ -385,22 +367,24 @@ impl Client {
         }
     }
 
-    fn encode_request(&self, call: Call, body: Body<'_>) -> Result<Bytes, ClientError> {
+    fn encode_request(&self, call: Call<'_>, version: i16) -> Result<Bytes, ClientError> {
         let refuse = |reason: String| ClientError::Encode {
-            api: api_name(call.key),
-            version: call.version,
+            api: api_name(call.api.key),
+            version,
             reason,
         };
         let header = RequestHeader::default()
-            .with_request_api_key(call.key)
-            .with_request_api_version(call.version)
+            .with_request_api_key(call.api.key)
+            .with_request_api_version(version)
             .with_correlation_id(self.correlation_id)
             .with_client_id(Some(self.client_id.clone()));
         let mut frame = BytesMut::from([0; 4].as_slice());
         header
-            .encode(&mut frame, call.request_header)
+            .encode(&mut frame, (call.request_header)(version))
             .map_err(|error| refuse(error.to_string()))?;
-        body(&mut frame, call.version).map_err(|error| refuse(error.to_string()))?;
+        call.body
+            .append_to(&mut frame, version)
+            .map_err(|error| refuse(error.to_string()))?;
         let size = i32::try_from(frame.len() - 4).map_err(|_| refuse("it is larger than 2 GiB".to_owned()))?;
         if let Some(prefix) = frame.first_chunk_mut::<4>() {
             *prefix = size.to_be_bytes();
@@ -408,42 +392,18 @@ impl Client {
         Ok(frame.freeze())
     }
 
-    fn strip_header(&self, call: Call, body: &mut Bytes) -> Result<(), ClientError> {
-        let undecodable = |reason: String| self.undecodable(call.key, call.version, reason);
-        let correlation_id = body.try_get_i32().map_err(|_| undecodable("no header".to_owned()))?;
+    fn strip_header(&self, header_version: i16, body: &mut Bytes) -> Result<(), String> {
+        let correlation_id = body.try_get_i32().map_err(|_| "no header")?;
         if correlation_id != self.correlation_id {
             let expected = self.correlation_id;
-            return Err(undecodable(format!(
-                "correlation id {correlation_id}, expected {expected}"
-            )));
+            return Err(format!("correlation id {correlation_id}, expected {expected}"));
         }
-        if call.response_header >= 1 {
-            skip_tagged_fields(body).ok_or_else(|| undecodable("truncated tagged fields in the header".to_owned()))?;
+        if header_version >= 1 {
+            skip_tagged_fields(body).ok_or("truncated tagged fields in the header")?;
         }
         Ok(())
     }
-
-    fn undecodable(&self, api_key: i16, version: i16, reason: String) -> ClientError {
-        ClientError::Decode {
-            address: self.address.clone(),
-            api: api_name(api_key),
-            version,
-            reason,
-        }
-    }
 }
-
-/// A request's API and version, and the versions of both headers.
-#[derive(Clone, Copy)]
-struct Call {
-    key: i16,
-    version: i16,
-    request_header: i16,
-    response_header: i16,
-}
-
-/// Appends a request's body to its frame, in the given version.
-type Body<'a> = &'a dyn Fn(&mut BytesMut, i16) -> anyhow::Result<()>;
 
 /// The time by which a call must end, and the timeout from which that time was computed.
 #[derive(Clone, Copy)]
@@ -470,20 +430,6 @@ impl Deadline {
     }
 }
 
-/// Limits the version of the APIs whose later versions have fields that the callers don't set or read.
-fn newest_sent(api_key: i16) -> i16 {
-    match ApiKey::try_from(api_key) {
-        // The next versions of these three identify topics by id, and the codec would silently drop the names.
-        Ok(ApiKey::OffsetCommit | ApiKey::OffsetFetch) => 9,
-        Ok(ApiKey::TxnOffsetCommit) => 5,
-        Ok(ApiKey::ApiVersions | ApiKey::DescribeLogDirs) => 4,
-        Ok(ApiKey::DeleteGroups) => 2,
-        Ok(ApiKey::WriteTxnMarkers) => 1,
-        Ok(ApiKey::AddRaftVoter) => 0,
-        _ => i16::MAX,
-    }
-}
-
 /// Whether an `ApiVersions` response has the error `UNSUPPORTED_VERSION`. The error code is the first field in every
 /// version.
 fn is_unsupported_version(body: &Bytes) -> bool {
@@ -491,10 +437,6 @@ fn is_unsupported_version(body: &Bytes) -> bool {
     start
         .try_get_i16()
         .is_ok_and(|code| code == ErrorCode::UnsupportedVersion.code())
-}
-
-fn api_name(api_key: i16) -> String {
-    ApiKey::try_from(api_key).map_or_else(|()| format!("api {api_key}"), |key| format!("{key:?}"))
 }
 
 #[cfg(test)]

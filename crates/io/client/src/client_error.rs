@@ -123,6 +123,14 @@ pub enum ClientError {
         /// The error code in the `ApiVersions` response.
         error: ErrorCode,
     },
+    /// The rules for a mirror's source forbid the connection or the request.
+    #[error("{message}")]
+    Barred {
+        /// Kafka's code for the reason.
+        code: ErrorCode,
+        /// The reason, for the operator.
+        message: String,
+    },
     /// An earlier call failed or was cancelled. The connection is unusable, because the next response may belong to
     /// that call.
     #[error("the connection to {address} is unusable after an earlier failure; connect again")]

@@ -3,7 +3,9 @@ use std::sync::{Arc, Mutex};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 use wire::messages::api_versions_response::ApiVersion;
-use wire::messages::{DescribeQuorumRequest, MetadataRequest, MetadataResponse, UnregisterBrokerRequest};
+use wire::messages::{
+    ApiVersionsResponse, DescribeQuorumRequest, MetadataRequest, MetadataResponse, UnregisterBrokerRequest,
+};
 use wire::{ResponseFrame, api_versions_fallback, decode_header, encode_response, write_frame};
 
 use super::*;
@@ -91,9 +93,9 @@ async fn a_call_uses_the_newest_common_version_up_to_the_limit() {
 
 #[test]
 fn offsets_are_sent_in_the_last_versions_with_topic_names() {
-    assert_eq!(Client::versions::<wire::messages::OffsetCommitRequest>(), (2, 9));
-    assert_eq!(Client::versions::<wire::messages::OffsetFetchRequest>(), (1, 9));
-    assert_eq!(Client::versions::<wire::messages::TxnOffsetCommitRequest>(), (0, 5));
+    assert_eq!(ApiRange::of::<wire::messages::OffsetCommitRequest>(i16::MAX).max, 9);
+    assert_eq!(ApiRange::of::<wire::messages::OffsetFetchRequest>(i16::MAX).max, 9);
+    assert_eq!(ApiRange::of::<wire::messages::TxnOffsetCommitRequest>(i16::MAX).max, 5);
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! How a broker connects as a Kafka client. The simulation has its own implementation.
+//! How a client reaches a listener. The simulation has its own implementation.
 
 use std::fmt::Debug;
 use std::time::Duration;

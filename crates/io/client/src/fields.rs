@@ -18,9 +18,23 @@ pub enum Isolation {
     Committed = 1,
 }
 
+/// Formats an address as `--bootstrap-server` expects it. An IPv6 address is put in brackets.
+pub fn host_port(host: &str, port: i32) -> String {
+    if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
+    }
+}
+
+/// A string in the type that requests need.
+pub fn str_bytes(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}
+
 /// A topic name in the type that requests need.
 pub fn topic_name(name: &str) -> TopicName {
-    TopicName(StrBytes::from_string(name.to_owned()))
+    TopicName(str_bytes(name))
 }
 
 /// Groups the partitions of a request by their topics.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 
-use client::{Connections, Connector, Dialer};
+use client::{Connector, Dialer, Router};
 use config::ServerConfig;
 use coordinators::GroupCoordinator;
 use futures::future::BoxFuture;
@@ -19,6 +19,7 @@ use types::TimestampMs;
 
 use super::aborts::{Aborts, abort_open_transactions};
 use super::running::Running;
+use super::source::CALL_TIMEOUT;
 use super::{fetch, sync};
 
 /// The broker's way to `__consumer_offsets`, which FindCoordinator takes too.
@@ -43,7 +44,7 @@ pub struct Mirrors {
     /// Set at the start. It is weak, because the broker holds the mirrors.
     pub(super) offsets_topic: OnceLock<Weak<dyn OffsetsTopic>>,
     /// The connections to the other brokers of this cluster.
-    pub(super) peers: Connections,
+    pub(super) peers: Router,
     /// The metadata that the replicas have applied.
     pub(super) images: watch::Sender<Arc<MetadataImage>>,
     pub(super) aborts: Aborts,
@@ -75,7 +76,14 @@ impl Mirrors {
             share_leaders: Arc::clone(share_leaders),
             registry: Arc::clone(registry),
             offsets_topic: OnceLock::new(),
-            peers: Connections::new(Arc::clone(dialer), connector.clone(), "klamm-mirrors"),
+            peers: Router::new(
+                Arc::clone(dialer),
+                connector.clone(),
+                "klamm-mirrors",
+                Vec::new(),
+                CALL_TIMEOUT,
+            )
+            .expiring(),
             images: watch::Sender::default(),
             aborts: Aborts::default(),
             running: Mutex::default(),

@@ -55,6 +55,7 @@ impl From<ClientError> for Refusal {
                 format!("{address} is a TLS listener: set security.protocol to SSL or SASL_SSL with --mirror-config"),
             ),
             ClientError::Security(cause) if cause.is_refusal() => Self::new(ErrorCode::InvalidConfig, error),
+            ClientError::Barred { code, message } => Self::new(*code, message),
             ClientError::NotKafka { .. } => Self::new(ErrorCode::InvalidConfig, error),
             ClientError::Unsupported { .. } => Self::new(ErrorCode::UnsupportedVersion, error),
             _ => Self::new(ErrorCode::NetworkException, error),

@@ -1,111 +1,90 @@
-//! One connection to each broker, because some requests must go to a partition's leader or a group's coordinator.
+//! The brokers of a cluster by id. The client's `Router` chooses and connects, and this file words the errors.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 pub use client::metadata_request;
-use client::{ApiRange, Client, ClientError, Connector};
+use client::{ApiRange, Call, Reply, Router};
 use futures::future::{BoxFuture, join_all};
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataResponse};
 use wire::protocol::Request;
 
-use super::broker_choice::connect_to_any;
-use super::connection::{CLIENT_ID, Cluster, Connection, host_port};
+use super::connection::{Cluster, Connection, host_port};
 use super::controllers::{USE_A_BROKER, call_error, find_active};
 use super::error_advice::accepted;
 
 /// The brokers of a cluster, or its controllers with `--bootstrap-controller`. A connection is opened when it is first used.
-#[derive(Debug)]
+/// Clones share their connections.
+#[derive(Debug, Clone)]
 pub struct Brokers {
-    addresses: BTreeMap<i32, String>,
-    clients: BTreeMap<i32, Client>,
-    timeout: Duration,
-    connector: Connector,
+    pub(crate) router: Arc<Router>,
+    connection: Arc<Connection>,
     /// If the nodes are controllers: the one that gets the requests which name no node.
     active_controller: Option<i32>,
 }
 
 impl Brokers {
     /// Discovers the cluster's brokers. Also returns the Metadata response, which lists all topics.
-    pub async fn of(connection: &Connection) -> Result<(Self, MetadataResponse)> {
-        Self::asking(connection, None).await
+    pub fn of(connection: &Connection) -> BoxFuture<'_, Result<(Self, MetadataResponse)>> {
+        Box::pin(async move {
+            let metadata = connection.call(&metadata_request(None)).await?;
+            Ok((Self::new(connection, addresses(&metadata)?, None), metadata))
+        })
     }
 
     /// Discovers the cluster's brokers, without requesting any topics.
-    pub async fn reach(connection: &Connection) -> Result<Self> {
-        if connection.is_to_controllers() {
-            let active = find_active(connection).await?;
-            return Ok(Self {
-                addresses: active.addresses,
-                clients: BTreeMap::from([(active.id, active.client)]),
-                timeout: connection.timeout(),
-                connector: connection.connector(),
-                active_controller: Some(active.id),
-            });
-        }
-        let (brokers, _) = Self::asking(connection, Some(&[])).await?;
-        Ok(brokers)
+    pub fn reach(connection: &Connection) -> BoxFuture<'_, Result<Self>> {
+        Box::pin(async move {
+            if connection.is_to_controllers() {
+                let active = find_active(connection).await?;
+                let controllers = Self::new(connection, active.addresses, Some(active.id));
+                controllers.router.give_back(active.client);
+                return Ok(controllers);
+            }
+            let metadata = connection.call(&metadata_request(Some(&[]))).await?;
+            Ok(Self::new(connection, addresses(&metadata)?, None))
+        })
     }
 
-    async fn asking(connection: &Connection, topics: Option<&[&str]>) -> Result<(Self, MetadataResponse)> {
-        let metadata = connection.call(&metadata_request(topics)).await?;
-        let brokers = Self {
-            addresses: addresses(&metadata)?,
-            clients: BTreeMap::new(),
-            timeout: connection.timeout(),
-            connector: connection.connector(),
-            active_controller: None,
-        };
-        Ok((brokers, metadata))
+    fn new(connection: &Connection, addresses: BTreeMap<i32, String>, active_controller: Option<i32>) -> Self {
+        let router = Arc::new(connection.router());
+        router.set_brokers(addresses);
+        Self {
+            router,
+            connection: Arc::new(connection.clone()),
+            active_controller,
+        }
     }
 
     /// Updates the list of brokers, and returns the Metadata response for `topics`. `None` means all topics.
     pub fn refresh<'a>(&'a mut self, topics: Option<&'a [&'a str]>) -> BoxFuture<'a, Result<MetadataResponse>> {
         Box::pin(async move {
-            // The broker that answers may have been cut off since its connection was opened.
-            if let Some(client) = self.clients.values_mut().find(|client| !client.is_cut_off())
-                && let Err(error @ ClientError::Timeout { .. }) = client.greet_again(self.timeout).await
-            {
-                self.clients.retain(|_, client| client.is_usable());
-                return Err(error.into());
-            }
+            self.router.greet_again().await?;
             let metadata = self.call_any(&metadata_request(topics)).await?;
             // Keep the known brokers if the response lists none. Otherwise no broker would be left to ask.
             if !metadata.brokers.is_empty() {
-                self.addresses = addresses(&metadata)?;
-                self.clients.retain(|broker, _| self.addresses.contains_key(broker));
+                self.router.set_brokers(addresses(&metadata)?);
             }
             Ok(metadata)
         })
     }
 
-    /// Adds a broker whose address came in a response other than Metadata.
-    pub(crate) fn add(&mut self, broker: i32, host: &str, port: i32) {
-        self.addresses.insert(broker, host_port(host, port));
-    }
-
-    /// Moves the open connections to a new value, which knows the same brokers.
-    pub fn take_connections(&mut self) -> Self {
-        Self {
-            addresses: self.addresses.clone(),
-            clients: std::mem::take(&mut self.clients),
-            timeout: self.timeout,
-            connector: self.connector.clone(),
-            active_controller: self.active_controller,
-        }
-    }
-
     /// Takes out the connection to the first reachable broker, for requests that any broker can answer.
     pub async fn take_any(&mut self) -> Result<Cluster> {
-        let broker = self.first_reachable().await?;
-        let client = self.clients.remove(&broker).context("no broker is connected")?;
-        Ok(Cluster::new(client, self.timeout))
+        let (address, timeout) = (self.locate(None).await?, self.timeout());
+        Ok(Cluster::new(self.router.take(&address, timeout).await?, timeout))
+    }
+
+    /// The settings with which the brokers were reached.
+    pub fn connection(&self) -> &Connection {
+        &self.connection
     }
 
     /// The command's timeout.
     pub(crate) fn timeout(&self) -> Duration {
-        self.timeout
+        self.router.timeout()
     }
 
     /// Whether the nodes are the controllers.
@@ -115,18 +94,18 @@ impl Brokers {
 
     /// The brokers' ids.
     pub fn ids(&self) -> Vec<i32> {
-        self.addresses.keys().copied().collect()
+        self.router.ids()
     }
 
     /// The broker's address, as `host:port`.
-    pub fn address(&self, broker: i32) -> Option<&str> {
-        self.addresses.get(&broker).map(String::as_str)
+    pub fn address(&self, broker: i32) -> Option<String> {
+        self.router.address(broker)
     }
 
     /// Sends a request to the first reachable broker. Use it for requests that any broker can answer.
-    pub async fn call_any<R: Request>(&mut self, request: &R) -> Result<R::Response> {
-        let broker = self.first_reachable().await?;
-        self.call(broker, request).await
+    pub async fn call_any<R: Request + Sync>(&mut self, request: &R) -> Result<R::Response> {
+        let reply = self.send(None, Call::new(request, i16::MAX), self.timeout());
+        Ok(reply.await?.decode::<R>()?)
     }
 
     /// The newest version of `R` that both the client and the first reachable broker support.
@@ -136,96 +115,75 @@ impl Brokers {
     }
 
     /// Sends a request to one broker.
-    pub async fn call<R: Request>(&mut self, broker: i32, request: &R) -> Result<R::Response> {
-        self.call_up_to(broker, request, i16::MAX).await
+    pub async fn call<R: Request + Sync>(&mut self, broker: i32, request: &R) -> Result<R::Response> {
+        let reply = self.send(Some(broker), Call::new(request, i16::MAX), self.timeout());
+        Ok(reply.await?.decode::<R>()?)
     }
 
     /// Sends a request to one broker, with an API version no higher than `version_max`.
-    pub async fn call_up_to<R: Request>(&mut self, broker: i32, request: &R, version_max: i16) -> Result<R::Response> {
-        let timeout = self.timeout;
-        let answer = self
-            .client(broker)
-            .await?
-            .call_up_to(request, version_max, timeout)
-            .await;
-        if answer.is_err() {
-            self.clients.remove(&broker);
-        }
-        answer.map_err(|error| call_error(error, self.are_controllers()))
+    pub async fn call_up_to<R: Request + Sync>(
+        &mut self,
+        broker: i32,
+        request: &R,
+        version_max: i16,
+    ) -> Result<R::Response> {
+        let reply = self.send(Some(broker), Call::new(request, version_max), self.timeout());
+        Ok(reply.await?.decode::<R>()?)
     }
 
     /// Sends one request to each of these brokers, all at the same time.
-    pub(crate) async fn call_each<R: Request>(
+    pub(crate) async fn call_each<R: Request + Sync>(
         &mut self,
         requests: Vec<(i32, R)>,
         timeout: Duration,
     ) -> Vec<(i32, Result<R::Response>)> {
-        let (mut calls, mut responses) = (Vec::new(), Vec::new());
-        for (broker, request) in requests {
-            let mut one = Self {
-                addresses: self.addresses.clone(),
-                clients: self.clients.remove_entry(&broker).into_iter().collect(),
-                timeout,
-                connector: self.connector.clone(),
-                active_controller: self.active_controller,
-            };
-            calls.push(async move {
-                let response = one.call(broker, &request).await;
-                (broker, response, one.clients)
-            });
+        let mut calls = Vec::new();
+        for (broker, request) in &requests {
+            calls.push(self.send(Some(*broker), Call::new(request, i16::MAX), timeout));
         }
-        for (broker, response, clients) in join_all(calls).await {
-            self.clients.extend(clients);
-            responses.push((broker, response));
-        }
-        responses
+        let replies = join_all(calls).await.into_iter();
+        let responses = replies.map(|reply| Ok(reply?.decode::<R>()?));
+        requests.iter().map(|(broker, _)| *broker).zip(responses).collect()
     }
 
     /// The API versions that the broker supports.
-    pub async fn ranges(&mut self, broker: i32) -> Result<&[ApiRange]> {
-        Ok(self.client(broker).await?.ranges())
+    pub fn ranges(&mut self, broker: i32) -> BoxFuture<'_, Result<Vec<ApiRange>>> {
+        Box::pin(async move { Ok(self.router.ranges(&self.locate(Some(broker)).await?).await?) })
     }
 
     /// The newest version of `R` that both the client and the broker support.
     pub async fn version_of<R: Request>(&mut self, broker: i32) -> Result<Option<i16>> {
-        Ok(self.client(broker).await?.version_of::<R>(i16::MAX))
+        Ok(ApiRange::of::<R>(i16::MAX).newest_in(&self.ranges(broker).await?))
     }
 
-    /// Returns a broker that is already connected or accepts a connection, if possible one that isn't cut off. Only a
-    /// failed connection attempt is retried on another broker. A failed request isn't, because it may have taken effect.
-    pub(crate) fn first_reachable(&mut self) -> BoxFuture<'_, Result<i32>> {
-        Box::pin(async move {
-            if let Some(active) = self.active_controller {
-                return Ok(active);
-            }
-            self.clients.retain(|_, client| client.is_usable());
-            if let Some((broker, _)) = self.clients.iter().find(|(_, client)| !client.is_cut_off()) {
-                return Ok(*broker);
-            }
-            let brokers = self.addresses.clone().into_iter().collect();
-            let (broker, client) = connect_to_any(&self.connector, brokers, self.timeout).await?;
-            self.clients.insert(broker, client);
-            Ok(broker)
+    /// The active controller, or else the choice of [`Router::any_broker`].
+    pub(crate) async fn first_reachable(&self) -> Result<i32> {
+        match self.active_controller {
+            Some(active) => Ok(active),
+            None => self
+                .router
+                .any_broker()
+                .await?
+                .context("the Metadata response lists no brokers"),
+        }
+    }
+
+    /// The address of a broker. `None` means the first reachable one.
+    pub(crate) async fn locate(&self, broker: Option<i32>) -> Result<String> {
+        let broker = match broker {
+            Some(broker) => broker,
+            None => self.first_reachable().await?,
+        };
+        self.address(broker).with_context(|| match self.active_controller {
+            Some(_) => format!("node {broker} is not a controller; {USE_A_BROKER}"),
+            None => format!("broker {broker} is not in the cluster"),
         })
     }
 
-    /// The connection to a broker. It is opened if there is none yet, if the broker has closed it, or if its last call
-    /// was cancelled.
-    fn client(&mut self, broker: i32) -> BoxFuture<'_, Result<&mut Client>> {
+    fn send<'a>(&'a self, broker: Option<i32>, call: Call<'a>, timeout: Duration) -> BoxFuture<'a, Result<Reply>> {
         Box::pin(async move {
-            if !self.clients.get_mut(&broker).is_some_and(Client::is_usable) {
-                self.clients.remove(&broker);
-                let address = self.addresses.get(&broker);
-                let address = address.with_context(|| match self.active_controller {
-                    Some(_) => format!("node {broker} is not a controller; {USE_A_BROKER}"),
-                    None => format!("broker {broker} is not in the cluster"),
-                })?;
-                let client = Client::connect_with(&self.connector, address, CLIENT_ID, self.timeout).await?;
-                self.clients.insert(broker, client);
-            }
-            self.clients
-                .get_mut(&broker)
-                .with_context(|| format!("there is no connection to broker {broker}"))
+            let reply = self.router.send(&self.locate(broker).await?, call, timeout).await;
+            reply.map_err(|error| call_error(error, self.are_controllers()))
         })
     }
 }

@@ -148,7 +148,7 @@ impl Source {
             let own = Connection::to(self.get(SERVERS).unwrap_or_default().to_owned(), ANSWER_WITHIN);
             let (own, runtime) = (own.with_security(&self.properties)?, runtime()?);
             let brokers = runtime.block_on(Brokers::reach(&own))?;
-            let known: Vec<&str> = brokers.ids().into_iter().filter_map(|id| brokers.address(id)).collect();
+            let known: Vec<String> = brokers.ids().into_iter().filter_map(|id| brokers.address(id)).collect();
             Ok(share_an_address(&known.join(","), address))
         };
         ask().unwrap_or(false)

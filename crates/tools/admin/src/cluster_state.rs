@@ -5,22 +5,20 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, bail};
+use client::{KeyType, coordinator_request};
 use tokio::runtime::Runtime;
 use types::ErrorCode;
 use wire::messages::describe_quorum_response::PartitionData as QuorumState;
-use wire::messages::{CreateTopicsRequest, FindCoordinatorRequest, MetadataResponse};
+use wire::messages::{CreateTopicsRequest, MetadataResponse};
 use wire::protocol::Request;
 
 use super::brokers::metadata_request;
 use super::connection::Connection;
 use super::duration::deadline_in;
 use super::error_advice::accepted;
-use super::message_fields::str_bytes;
 use super::quorum::quorum_request;
 use super::topics::{Deletion, creatable_topic, deleted_topics};
 
-/// FindCoordinator's key type for transactional ids.
-const TRANSACTION_KEY: i8 = 1;
 /// The pause between two requests while waiting for the cluster to reach a state.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -203,7 +201,7 @@ impl ClusterState {
 
     /// The current coordinator of a group.
     pub fn coordinator(&self, group: &str) -> Result<i32> {
-        let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![str_bytes(group)]);
+        let request = coordinator_request(KeyType::Group, group);
         let response = self.call(&request)?;
         let found = response.coordinators.first();
         found
@@ -215,9 +213,7 @@ impl ClusterState {
     /// The current coordinator of a transactional id. The first request creates `__transaction_state`, so this waits
     /// up to `within` while the cluster has no coordinator or doesn't respond.
     pub fn transaction_coordinator(&self, id: &str, within: Duration) -> Result<i32> {
-        let request = FindCoordinatorRequest::default()
-            .with_key_type(TRANSACTION_KEY)
-            .with_coordinator_keys(vec![str_bytes(id)]);
+        let request = coordinator_request(KeyType::Transaction, id);
         let began = Instant::now();
         loop {
             let found = self
@@ -250,7 +246,7 @@ impl ClusterState {
         self.call(&metadata_request(Some(topics)))
     }
 
-    fn call<R: Request>(&self, request: &R) -> Result<R::Response> {
+    fn call<R: Request + Sync>(&self, request: &R) -> Result<R::Response> {
         self.runtime.block_on(self.connection.call(request))
     }
 }

@@ -2,20 +2,21 @@
 
 use std::io::ErrorKind;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use client::{Client, ClientError, Connector};
+pub use client::host_port;
+use client::{Call, Client, ClientError, Connector, Dialer, Reply, Router, TcpDialer};
 use config::Properties;
 use config::security::ClientSecurity;
+use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use rdkafka::{ClientConfig, ClientContext};
-use tokio::task::JoinSet;
 use wire::ApiKey;
 use wire::protocol::Request;
 
 use super::bootstrap_servers::addresses;
-use super::broker_choice::leave_if_cut_off;
 use super::command_config::{self, CommandConfig};
 use super::command_line::{HasTarget, Target};
 use super::controllers::{USE_A_BROKER, call_error, find_active};
@@ -41,6 +42,7 @@ const ANSWER_MARGIN_MS: u32 = 1_000;
 pub struct Connection {
     pub(crate) bootstrap_server: Option<String>,
     pub(crate) timeout: u32,
+    pub(crate) dialer: Arc<dyn Dialer>,
     pub(crate) command_config: Option<CommandConfig>,
     pub(crate) on_refusal: OnRefusal,
     /// Whether `--profile` or `KLAMM_PROFILE` names a profile.
@@ -74,6 +76,7 @@ impl Connection {
         Self {
             bootstrap_server: Some(bootstrap),
             timeout: u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX),
+            dialer: Arc::new(TcpDialer),
             command_config: None,
             on_refusal: OnRefusal::default(),
             has_named_profile: false,
@@ -86,6 +89,7 @@ impl Connection {
     /// A connection with the same TLS and SASL settings, but other brokers or another timeout.
     pub fn redirected(&self, bootstrap: String, timeout: Duration) -> Self {
         Self {
+            dialer: self.dialer(),
             command_config: self.command_config.clone(),
             on_refusal: self.on_refusal,
             ..Self::to(bootstrap, timeout)
@@ -215,9 +219,33 @@ impl Connection {
         i32::try_from(self.timeout - margin).unwrap_or(i32::MAX)
     }
 
+    /// Opens all connections with `dialer` instead of TCP.
+    pub fn with_dialer(self, dialer: Arc<dyn Dialer>) -> Self {
+        Self { dialer, ..self }
+    }
+
+    /// The network that connections use.
+    pub fn dialer(&self) -> Arc<dyn Dialer> {
+        Arc::clone(&self.dialer)
+    }
+
+    /// A router without connections, which knows only the bootstrap servers.
+    pub fn router(&self) -> Router {
+        self.router_as(CLIENT_ID)
+    }
+
+    pub(crate) fn router_as(&self, client_id: &str) -> Router {
+        let bootstrap = addresses(&self.bootstrap());
+        Router::new(self.dialer(), self.connector(), client_id, bootstrap, self.timeout())
+    }
+
     /// Sends one request over a new connection. The caller checks the response for errors.
-    pub async fn call<R: Request>(&self, request: &R) -> Result<R::Response> {
-        self.connect().await?.call(request).await
+    pub async fn call<R: Request + Sync>(&self, request: &R) -> Result<R::Response> {
+        Ok(self.send(Call::new(request, i16::MAX)).await?.decode::<R>()?)
+    }
+
+    fn send<'a>(&'a self, call: Call<'a>) -> BoxFuture<'a, Result<Reply>> {
+        Box::pin(async move { self.connect().await?.send(call).await })
     }
 
     /// Connects to all bootstrap servers at the same time and keeps the first that responds. So an unresponsive server
@@ -227,42 +255,31 @@ impl Connection {
             if self.is_to_controllers {
                 return Ok(Cluster::new(find_active(self).await?.client, self.timeout()));
             }
-            let addresses = addresses(&self.bootstrap());
-            let timeout = self.timeout();
-            let mut attempts = JoinSet::new();
-            for address in addresses {
-                let connector = self.connector();
-                attempts.spawn(async move {
-                    let client = Client::connect_with(&connector, &address, CLIENT_ID, timeout).await;
-                    client.map(|client| (Cluster { client, timeout }, address))
-                });
-            }
+            let (router, timeout) = (self.router(), self.timeout());
+            let mut attempts = router.bootstrap(&[], timeout);
             let mut failures = Vec::new();
             let mut advice = format!("\n{CONNECT_ADVICE}");
-            while let Some(attempt) = attempts.join_next().await {
-                match attempt {
-                    Ok(Ok((cluster, address))) if cluster.is_controller() => {
+            while let Some(attempt) = attempts.next().await {
+                match attempt.result.map(|client| Cluster::new(client, timeout)) {
+                    Ok(cluster) if cluster.is_controller() => {
                         advice = format!("\n{USE_A_BROKER}, or use --bootstrap-controller if this command has it");
-                        failures.push(format!("{address} is a controller's listener"));
+                        failures.push(format!("{} is a controller's listener", cluster.client.address()));
                     }
-                    Ok(Ok((mut cluster, _))) => {
-                        // Cancel the other connection attempts now. One of them may hold the lock on the OAuth token,
-                        // and couldn't release it while the caller blocks this runtime.
-                        attempts.shutdown().await;
+                    Ok(mut cluster) => {
+                        drop(attempts);
                         if !self.is_pinned {
-                            leave_if_cut_off(self, &mut cluster).await;
+                            cluster.leave_if_cut_off(&router).await;
                         }
                         return Ok(cluster);
                     }
                     // As in Kafka's Java client, the first refused login or certificate ends the command.
-                    Ok(Err(ClientError::Security(error))) if error.is_refusal() => bail!("{error}"),
-                    Ok(Err(error)) => {
+                    Err(ClientError::Security(error)) if error.is_refusal() => bail!("{error}"),
+                    Err(error) => {
                         if has_answered(&error) {
                             advice.clear();
                         }
                         failures.push(error.to_string());
                     }
-                    Err(error) => failures.push(error.to_string()),
                 }
             }
             match failures.as_slice() {
@@ -289,32 +306,36 @@ fn has_answered(error: &ClientError) -> bool {
     }
 }
 
-/// Formats an address as `--bootstrap-server` expects it. An IPv6 address is put in brackets.
-pub fn host_port(host: &str, port: i32) -> String {
-    if host.contains(':') {
-        format!("[{host}]:{port}")
-    } else {
-        format!("{host}:{port}")
-    }
-}
-
 /// A connection to one broker or controller of the cluster.
 #[derive(Debug)]
 pub struct Cluster {
-    client: Client,
+    /// Boxed, because many futures hold a `Cluster`.
+    client: Box<Client>,
     timeout: Duration,
 }
 
 impl Cluster {
     /// Wraps an open connection. `timeout` is the time limit for each response.
     pub fn new(client: Client, timeout: Duration) -> Self {
+        let client = Box::new(client);
         Self { client, timeout }
     }
 
     /// Sends one request. The caller checks the response for errors.
-    pub async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response> {
-        let answer = self.client.call(request, self.timeout).await;
-        answer.map_err(|error| call_error(error, self.is_controller()))
+    pub async fn call<R: Request + Sync>(&mut self, request: &R) -> Result<R::Response> {
+        Ok(self.send(Call::new(request, i16::MAX)).await?.decode::<R>()?)
+    }
+
+    fn send<'a>(&'a mut self, call: Call<'a>) -> BoxFuture<'a, Result<Reply>> {
+        Box::pin(async move {
+            let reply = self.client.send(call, self.timeout).await;
+            reply.map_err(|error| call_error(error, self.is_controller()))
+        })
+    }
+
+    /// Moves from a cut-off broker to another one, if there is one with a controller.
+    pub async fn leave_if_cut_off(&mut self, router: &Router) {
+        router.leave_if_cut_off(&mut self.client, self.timeout).await;
     }
 
     /// Whether the listener is a controller's. Every broker serves Metadata, and no controller does.
@@ -324,7 +345,7 @@ impl Cluster {
     }
 
     pub(crate) fn into_client(self) -> Client {
-        self.client
+        *self.client
     }
 
     /// Whether the broker has reported that it has no active controller.
@@ -338,7 +359,7 @@ impl Cluster {
     }
 
     /// Sends a request whose answer may take `extra` time beyond the timeout.
-    pub(crate) async fn call_slow<R: Request>(&mut self, request: &R, extra: Duration) -> Result<R::Response> {
+    pub(crate) async fn call_slow<R: Request + Sync>(&mut self, request: &R, extra: Duration) -> Result<R::Response> {
         Ok(self.client.call(request, self.timeout + extra).await?)
     }
 

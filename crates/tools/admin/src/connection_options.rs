@@ -75,6 +75,7 @@ impl ConnectionOptions {
         let mut connection = Connection {
             bootstrap_server: self.bootstrap_server.clone(),
             timeout: self.timeout,
+            dialer: std::sync::Arc::new(client::TcpDialer),
             command_config: self.command_config.clone(),
             on_refusal: OnRefusal::default(),
             has_named_profile,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result, anyhow, bail, ensure};
-use client::{Client, ClientError};
+use client::{Client, ClientError, patience};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -12,9 +12,8 @@ use tokio::time::{Instant, sleep};
 use types::ErrorCode;
 
 use crate::bootstrap_servers::addresses;
-use crate::broker_choice::patience;
 use crate::brokers::describe_cluster;
-use crate::connection::{CLIENT_ID, Cluster, Connection, host_port};
+use crate::connection::{Cluster, Connection, host_port};
 use crate::error_advice::is_refused_with;
 use crate::explain::explain;
 
@@ -99,7 +98,7 @@ async fn confirm(connection: &Connection, address: &str, id: i32, cluster_id: &s
 }
 
 async fn open(connection: &Connection, address: &str, wait: Duration) -> Result<Cluster> {
-    let controller = match Client::connect_with(&connection.connector(), address, CLIENT_ID, wait).await {
+    let controller = match connection.router().open(address, wait).await {
         Ok(client) => Cluster::new(client, wait),
         Err(ClientError::Connect { source, .. }) => bail!("cannot connect to a controller at {address}: {source}"),
         Err(ClientError::Closed { .. } | ClientError::Read { .. }) => bail!(

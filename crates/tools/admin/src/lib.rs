@@ -1,6 +1,6 @@
 //! The admin client that all tools share. It sends admin requests to any Kafka cluster and prints the results.
 //!
-//! * `connection`, `brokers`, `broker_choice`, `controllers`, `error_advice`: connect, send requests, explain errors.
+//! * `connection`, `brokers`, `controllers`, `error_advice`: connect, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`, `quotas`,
 //!   `transactions`, `mirrors`, `balance`, `usage`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
@@ -22,7 +22,6 @@ pub mod acls;
 pub mod advice;
 pub mod balance;
 mod bootstrap_servers;
-pub mod broker_choice;
 pub mod brokers;
 pub mod client_properties;
 pub mod clients;

@@ -1,14 +1,8 @@
 //! Converts between plain values and the fields of requests and responses.
 
-pub use client::{broker_ids, topic_name};
+pub use client::{broker_ids, str_bytes, topic_name};
 use types::{TopicId, Uuid};
 use wire::messages::GroupId;
-use wire::protocol::StrBytes;
-
-/// A string in the type that requests need.
-pub fn str_bytes(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
 
 /// A group id in the type that requests need.
 pub fn group_id(group: &str) -> GroupId {

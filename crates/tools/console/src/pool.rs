@@ -111,7 +111,7 @@ impl Shared {
     /// Notes that `brokers` has just listed the brokers.
     fn listed(&self, brokers: Brokers) -> Pooled {
         let addresses = brokers.ids().into_iter().filter_map(|id| brokers.address(id));
-        *self.fallbacks.lock() = addresses.take(FALLBACKS_MAX).map(str::to_owned).collect();
+        *self.fallbacks.lock() = addresses.take(FALLBACKS_MAX).collect();
         Pooled {
             brokers,
             listed_at: Instant::now(),
@@ -138,7 +138,7 @@ impl Drop for Lease {
         let mut idle = self.pool.idle.lock();
         if idle.len() < IDLE_MAX {
             idle.push(Pooled {
-                brokers: self.brokers.take_connections(),
+                brokers: self.brokers.clone(),
                 listed_at: self.listed_at,
             });
         }

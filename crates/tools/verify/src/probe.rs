@@ -76,7 +76,7 @@ impl Probe {
     }
 
     /// Sends a request that any broker can answer.
-    pub(crate) fn call_any<R: Request>(&mut self, request: &R) -> Result<R::Response> {
+    pub(crate) fn call_any<R: Request + Sync>(&mut self, request: &R) -> Result<R::Response> {
         self.ask(async |brokers| brokers.call_any(request).await)
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use client::{Client, ClientError, Isolation, LATEST, offsets_in, offsets_request};
+use client::{ClientError, Isolation, LATEST, offsets_in, offsets_request};
 use coordinator::GroupProgress;
 use futures::future::join_all;
 use metadata::MetadataImage;
@@ -128,8 +128,8 @@ async fn ask_leader(
     partitions: &[TopicPartition],
     ends: &mut HighWatermarks,
 ) -> Result<(), ClientError> {
-    let mut client =
-        Client::connect_with(&broker.security.broker_client, address, "klamm-metrics", SOURCE_WAIT).await?;
+    let login = &broker.security.broker_client;
+    let mut client = broker.dialer.dial(login, address, "klamm-metrics", SOURCE_WAIT).await?;
     for some in partitions.chunks(PARTITIONS_PER_REQUEST) {
         let asked = Vec::from_iter(some.iter().map(|(topic, index)| (topic.as_str(), index.0, None)));
         let request = offsets_request(asked, LATEST, Isolation::Uncommitted);

@@ -134,10 +134,7 @@ impl<'a> Asked<'a> {
             .listener(&mirrors.config.listeners.inter_broker)
             .ok_or_else(unable)?;
         let address = PeerAddress::new(&listener.host, listener.port).to_string();
-        let mut client = match peers.take_idle(&address) {
-            Some(client) => client,
-            None => peers.open(&address).await?,
-        };
+        let mut client = peers.take(&address, peers.timeout()).await?;
         let call = MirrorCall {
             receiver: receiver(mirrors, peer.id),
             ..call.clone()
@@ -145,7 +142,7 @@ impl<'a> Asked<'a> {
         let response = client.call(&call.request(), SLOW).await?;
         // A refusal drops the connection, because it may come from another broker (NAME-1).
         let reply = carried(&response, usize::MAX)?.ok_or_else(unable)?;
-        peers.give_back(&address, client);
+        peers.give_back(client);
         Ok(reply)
     }
 }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Client, Connections, Connector, KnownBrokers, metadata_request};
+use client::{ApiRange, Call, Client, ClientError, Connector, Proof, Router, metadata_request};
+use futures::future::BoxFuture;
 use metadata::proto::MirrorSetting;
 use mirror::{MirrorSettings, is_other_generation};
 use types::ErrorCode;
@@ -23,13 +24,18 @@ const FETCH_VERSION_MIN: i16 = 12;
 #[derive(Debug)]
 pub(crate) struct Source {
     pub(crate) settings: MirrorSettings,
+    identity: Arc<Identity>,
+    pub(super) router: Router,
+}
+
+/// What a broker of the source must prove.
+#[derive(Debug)]
+struct Identity {
     /// `None` while the mirror is being created.
     cluster_id: Option<String>,
     /// This cluster's id, and its generation in the bucket.
     own: (String, String),
-    connections: Connections,
     response_bytes_max: usize,
-    pub(super) brokers: KnownBrokers,
 }
 
 impl Source {
@@ -44,7 +50,7 @@ impl Source {
         let connector = connector.ok_or_else(|| Refusal::new(ErrorCode::RequestTimedOut, "the broker stops"))?;
         let connector = connector.map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error))?;
         let image = mirrors.image();
-        Ok(Arc::new(Self {
+        let identity = Arc::new(Identity {
             own: (
                 image.cluster_id().map(|id| id.0.clone()).unwrap_or_default(),
                 image
@@ -53,19 +59,76 @@ impl Source {
                     .unwrap_or_default(),
             ),
             cluster_id: cluster_id.map(str::to_owned),
-            connections: mirrors.peers.with_login(connector, &settings.client_id),
             response_bytes_max: mirrors.config.network.socket_request_max_bytes as usize,
-            brokers: KnownBrokers::default(),
+        });
+        let (dialer, bootstrap) = (mirrors.peers.dialer(), settings.bootstrap_servers.clone());
+        let router = Router::new(dialer, connector, &settings.client_id, bootstrap, CALL_TIMEOUT);
+        Ok(Arc::new(Self {
+            router: router.for_source(Arc::clone(&identity) as _),
+            identity,
             settings,
         }))
     }
 
     /// A connection for the caller alone.
     pub(crate) async fn connect(&self, address: &str) -> Result<Client, Refusal> {
-        if let Some(client) = self.connections.take_idle(address) {
-            return Ok(client);
-        }
-        let mut client = self.connections.open(address).await?;
+        Ok(self.router.take(address, CALL_TIMEOUT).await?)
+    }
+
+    /// Whether the source was restored from this cluster's bucket, or this cluster from the source's.
+    pub(crate) fn is_test_copy(&self) -> bool {
+        self.identity.cluster_id.as_ref() == Some(&self.identity.own.0)
+    }
+
+    /// Makes the next connection to this address resolve its name again.
+    pub(crate) fn resolve_again(&self, address: &str) {
+        self.router.close_idle(address);
+    }
+
+    /// Asks one broker, in a version up to `version_max`.
+    pub(crate) async fn call<R: Request + Sync>(
+        &self,
+        address: &str,
+        request: &R,
+        version_max: i16,
+    ) -> Result<R::Response, Refusal> {
+        let reply = self.router.send(address, Call::new(request, version_max), CALL_TIMEOUT);
+        Ok(reply.await?.decode::<R>()?)
+    }
+
+    /// The newest version of a request that one broker takes.
+    pub(super) async fn version_of<R: Request>(&self, address: &str) -> Result<Option<i16>, Refusal> {
+        Ok(ApiRange::of::<R>(i16::MAX).newest_in(&self.router.ranges(address).await?))
+    }
+
+    /// Asks the brokers one after the other, until one answers.
+    pub(crate) async fn call_any<R: Request + Sync>(
+        &self,
+        request: &R,
+        version_max: i16,
+    ) -> Result<R::Response, Refusal> {
+        let reply = self.router.ask_any(Call::new(request, version_max)).await;
+        Ok(reply.map_err(gravest)?.decode::<R>()?)
+    }
+}
+
+/// The same outage gives the same message on every broker, and in every round.
+fn gravest(failures: Vec<ClientError>) -> Refusal {
+    let refusals = failures.into_iter().map(Refusal::from);
+    let gravest = refusals.min_by_key(|refusal| (refusal.is_passing(), refusal.message.clone()));
+    gravest.unwrap_or_else(|| Refusal::new(ErrorCode::InvalidConfig, "the source has no address"))
+}
+
+impl Proof for Identity {
+    fn check<'a>(&'a self, client: &'a mut Client) -> BoxFuture<'a, Result<(), ClientError>> {
+        let barred = |Refusal { code, message }| ClientError::Barred { code, message };
+        Box::pin(async move { self.prove(client).await.map_err(barred) })
+    }
+}
+
+impl Identity {
+    async fn prove(&self, client: &mut Client) -> Result<(), Refusal> {
+        let address = client.address().to_owned();
         client.limit_responses(self.response_bytes_max);
         if client.version_of::<FetchRequest>(i16::MAX) < Some(FETCH_VERSION_MIN) {
             let message = format!("{address} is no broker of Kafka 2.8 or later");
@@ -88,14 +151,9 @@ impl Source {
                     found.as_str()
                 ),
             )),
-            _ if self.own.0 == found.as_str() => self.prove_test_copy(&mut client).await.map(|()| client),
-            Some(_) | None => Ok(client),
+            _ if self.own.0 == found.as_str() => self.prove_test_copy(client).await,
+            Some(_) | None => Ok(()),
         }
-    }
-
-    /// Whether the source was restored from this cluster's bucket, or this cluster from the source's.
-    pub(crate) fn is_test_copy(&self) -> bool {
-        self.cluster_id.as_ref() == Some(&self.own.0)
     }
 
     /// A broker with this cluster's id must show that it isn't one of this cluster.
@@ -110,45 +168,5 @@ impl Source {
              another cluster, set this one up with an id of its own"
         );
         Err(Refusal::new(ErrorCode::InconsistentClusterId, message))
-    }
-
-    /// Makes the next connection to this address resolve its name again.
-    pub(crate) fn resolve_again(&self, address: &str) {
-        self.connections.close_idle(address);
-    }
-
-    /// Asks one broker, in a version up to `version_max`.
-    pub(crate) async fn call<R: Request>(
-        &self,
-        address: &str,
-        request: &R,
-        version_max: i16,
-    ) -> Result<R::Response, Refusal> {
-        let mut client = self.connect(address).await?;
-        let response = client.call_up_to(request, version_max, CALL_TIMEOUT).await?;
-        self.connections.give_back(address, client);
-        Ok(response)
-    }
-
-    /// The newest version of a request that one broker takes.
-    pub(super) async fn version_of<R: Request>(&self, address: &str) -> Result<Option<i16>, Refusal> {
-        let client = self.connect(address).await?;
-        let version = client.version_of::<R>(i16::MAX);
-        self.connections.give_back(address, client);
-        Ok(version)
-    }
-
-    /// Asks the brokers one after the other, until one answers.
-    pub(crate) async fn call_any<R: Request>(&self, request: &R, version_max: i16) -> Result<R::Response, Refusal> {
-        let call = |address: String| async move { self.call(&address, request, version_max).await };
-        let failures = match self.brokers.ask_any(&self.settings.bootstrap_servers, call).await {
-            Ok(response) => return Ok(response),
-            Err(failures) => failures,
-        };
-        // The same outage gives the same message on every broker, and in every round.
-        let gravest = failures
-            .into_iter()
-            .min_by_key(|refusal| (refusal.is_passing(), refusal.message.clone()));
-        Err(gravest.unwrap_or_else(|| Refusal::new(ErrorCode::InvalidConfig, "the source has no address")))
     }
 }

@@ -74,7 +74,7 @@ impl Source {
     }
 
     /// Sends a request that a source needn't serve. Kafka with KRaft has SCRAM only since 3.5.
-    async fn call_optional<R: Request>(&self, request: &R) -> Answer<R::Response> {
+    async fn call_optional<R: Request + Sync>(&self, request: &R) -> Answer<R::Response> {
         match self.call_any(request, i16::MAX).await {
             Err(refusal) if refusal.code == ErrorCode::UnsupportedVersion => Ok(Err(refusal.code)),
             answer => answer.map(Ok),

@@ -83,7 +83,8 @@ impl Source {
                 .filter_map(|topic| Some((topic.name.as_ref()?.to_string(), source_topic(topic))))
                 .collect(),
         };
-        *self.brokers.addresses.lock() = metadata.brokers.values().cloned().collect();
+        let addresses = metadata.brokers.iter().map(|(id, address)| (id.0, address.clone()));
+        self.router.set_brokers(addresses.collect());
         Ok(metadata)
     }
 

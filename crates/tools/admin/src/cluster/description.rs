@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use client::{Client, ClientError, ConnectError};
+use client::{ClientError, ConnectError, patience};
 use metadata::proto::{BucketProgress, Finding};
 use serde::Serialize;
 use tokio::task::JoinSet;
@@ -21,9 +21,8 @@ use super::failed_mirrors::failed_mirrors;
 use super::findings::{failed_logins_in, report_in};
 use super::survey::Survey;
 use crate::balance::{BalanceStatus, NoBalancer, describe_request, status_in};
-use crate::broker_choice::patience;
 use crate::brokers::describe_cluster;
-use crate::connection::{CLIENT_ID, Cluster, Connection, host_port};
+use crate::connection::{Cluster, Connection, host_port};
 use crate::error_advice::is_refused_with;
 use crate::groups::TopicPartition;
 use crate::partitions::{LogDir, Reassignment, all_log_dirs, all_reassignments, log_dirs_of};
@@ -320,10 +319,10 @@ impl ClusterDescription {
         let unfenced = self.nodes.iter().filter(|node| node.fenced == Some(false));
         for node in unfenced.filter(|node| node.unreachable.is_none()) {
             let (id, address, timeout) = (node.id, node.address.clone().unwrap_or_default(), connection.timeout());
-            let connector = connection.connector();
+            let router = connection.router();
             answers.spawn(async move {
                 let answer = async {
-                    let mut client = Client::connect_with(&connector, &address, CLIENT_ID, patience(timeout)).await?;
+                    let mut client = router.open(&address, patience(timeout)).await?;
                     client.call(&inspection_request(), timeout).await
                 };
                 (id, answer.await)

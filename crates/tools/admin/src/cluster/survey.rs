@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Error, Result};
-use client::ClientError;
+use anyhow::{Error, Result, anyhow, ensure};
+use client::{ClientError, patience};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::cut_off::cut_off_broker;
 use super::description::{NodeDescription, describe_brokers, is_leaderless};
-use crate::broker_choice::{connect_within, patience};
+use crate::brokers::describe_cluster;
 use crate::connection::{Cluster, Connection};
 use crate::output::note;
 use crate::quorum::{QuorumDescription, describe_quorum};
@@ -100,6 +100,18 @@ impl Survey {
         let best = self.informed.as_ref();
         best.is_none_or(|(best, at)| (*best, !at.is_cut_off()) <= (epoch, !broker.is_cut_off()))
     }
+}
+
+/// Connects to a broker of this cluster. An advertised address can be out of date, or mean another host from here.
+async fn connect_within(connection: &Connection, address: &str, cluster_id: &str, wait: Duration) -> Result<Cluster> {
+    let mut cluster = Cluster::new(connection.router().open(address, wait).await?, connection.timeout());
+    let found = timeout(wait, describe_cluster(&mut cluster, false)).await;
+    let found = found.map_err(|_| anyhow!("no response within {wait:?}"))??;
+    ensure!(
+        cluster_id.is_empty() || found.cluster_id.as_str() == cluster_id,
+        "the broker at this address isn't in this cluster"
+    );
+    Ok(cluster)
 }
 
 /// Connects to a broker that reaches the active controller, and describes the quorum. Prints a note for each broker that

@@ -1,20 +1,15 @@
 //! FindCoordinator: the broker that handles the requests of a group or a transactional id.
 
 use anyhow::{Context as _, Result};
+use client::KeyType;
+use futures::future::BoxFuture;
 use wire::messages::find_coordinator_response::Coordinator;
-use wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use wire::protocol::Request;
 
 use super::retry::{Retry, retrying};
 use crate::brokers::Brokers;
+use crate::controllers::call_error;
 use crate::error_advice::accepted;
-use crate::message_fields::str_bytes;
-
-/// The key types of FindCoordinator, each with its name for error messages.
-const GROUP: (i8, &str) = (0, "group");
-const TRANSACTION: (i8, &str) = (1, "transactional id");
-/// The first version of FindCoordinator with a list of keys. Kafka 2.8 doesn't have it.
-const VERSION_WITH_LIST: i16 = 4;
 
 /// Runs `attempt` with the id of the group's coordinator. While the coordinator loads, moves or is unreachable, the
 /// lookup and the attempt are repeated until the command's timeout.
@@ -24,7 +19,7 @@ pub async fn at_coordinator<T>(
     mut attempt: impl AsyncFnMut(&mut Brokers, i32) -> Result<T>,
 ) -> Result<T> {
     retrying(brokers, async |brokers| {
-        let coordinator = coordinator_of(brokers, GROUP, group).await?;
+        let coordinator = coordinator_of(brokers, KeyType::Group, group).await?;
         attempt(brokers, coordinator).await
     })
     .await
@@ -37,7 +32,7 @@ pub async fn at_transaction_coordinator<T>(
     mut attempt: impl AsyncFnMut(&mut Brokers, i32) -> Result<T>,
 ) -> Result<T> {
     retrying(brokers, async |brokers| {
-        let coordinator = coordinator_of(brokers, TRANSACTION, id).await?;
+        let coordinator = coordinator_of(brokers, KeyType::Transaction, id).await?;
         attempt(brokers, coordinator).await
     })
     .await
@@ -45,7 +40,7 @@ pub async fn at_transaction_coordinator<T>(
 
 /// Sends one request to the group's coordinator, and passes the response to `read`. It retries like
 /// [`at_coordinator`], also after a retriable error of `read`.
-pub(super) async fn ask_coordinator<R: Request, T>(
+pub(super) async fn ask_coordinator<R: Request + Sync, T>(
     brokers: &mut Brokers,
     group: &str,
     request: &R,
@@ -54,7 +49,7 @@ pub(super) async fn ask_coordinator<R: Request, T>(
 ) -> Result<T> {
     let retry = Retry::new(brokers);
     loop {
-        let response = match coordinator_of(brokers, GROUP, group).await {
+        let response = match coordinator_of(brokers, KeyType::Group, group).await {
             Ok(coordinator) => brokers.call_up_to(coordinator, request, version_max).await,
             Err(error) => Err(error),
         };
@@ -67,51 +62,24 @@ pub(super) async fn ask_coordinator<R: Request, T>(
 
 /// The id of the group's coordinator. It doesn't retry.
 pub(super) async fn group_coordinator(brokers: &mut Brokers, group: &str) -> Result<i32> {
-    coordinator_of(brokers, GROUP, group).await
+    coordinator_of(brokers, KeyType::Group, group).await
 }
 
-/// The request that asks for a group's coordinator.
-pub(crate) fn find_group_coordinator(group: &str) -> FindCoordinatorRequest {
-    request(GROUP, group)
+fn coordinator_of<'a>(brokers: &'a Brokers, key_type: KeyType, id: &'a str) -> BoxFuture<'a, Result<i32>> {
+    Box::pin(async move {
+        let asked = brokers.locate(None).await?;
+        let found = brokers.router.coordinator(&asked, key_type, id).await;
+        let found = found.map_err(|error| call_error(error, brokers.are_controllers()))?;
+        Ok(found_coordinator(found, key_type, id)?.node_id.0)
+    })
 }
 
-/// The coordinator in the response to [`find_group_coordinator`].
-pub(crate) fn found_group_coordinator(response: FindCoordinatorResponse, group: &str) -> Result<Coordinator> {
-    found(response, GROUP, group)
-}
-
-async fn coordinator_of(brokers: &mut Brokers, key_type: (i8, &str), id: &str) -> Result<i32> {
-    let response = if brokers.version_of_any::<FindCoordinatorRequest>().await? < Some(VERSION_WITH_LIST) {
-        let request = FindCoordinatorRequest::default()
-            .with_key_type(key_type.0)
-            .with_key(str_bytes(id));
-        as_list(brokers.call_any(&request).await?)
-    } else {
-        brokers.call_any(&request(key_type, id)).await?
+/// Checks the entry of a FindCoordinator response.
+pub(crate) fn found_coordinator(found: Option<Coordinator>, key_type: KeyType, id: &str) -> Result<Coordinator> {
+    let kind = match key_type {
+        KeyType::Group => "group",
+        KeyType::Transaction => "transactional id",
     };
-    let found = found(response, key_type, id)?;
-    brokers.add(found.node_id.0, &found.host, found.port);
-    Ok(found.node_id.0)
-}
-
-fn as_list(old: FindCoordinatorResponse) -> FindCoordinatorResponse {
-    let coordinator = Coordinator::default()
-        .with_node_id(old.node_id)
-        .with_host(old.host)
-        .with_port(old.port)
-        .with_error_code(old.error_code)
-        .with_error_message(old.error_message);
-    FindCoordinatorResponse::default().with_coordinators(vec![coordinator])
-}
-
-fn request((key_type, _): (i8, &str), id: &str) -> FindCoordinatorRequest {
-    FindCoordinatorRequest::default()
-        .with_key_type(key_type)
-        .with_coordinator_keys(vec![str_bytes(id)])
-}
-
-fn found(response: FindCoordinatorResponse, (_, kind): (i8, &str), id: &str) -> Result<Coordinator> {
-    let found = response.coordinators.into_iter().next();
     let found = found.with_context(|| format!("the FindCoordinator response has no entry for {kind} {id}"))?;
     let what = format!("finding the coordinator of {kind} {id}");
     accepted(&what, found.error_code, found.error_message.as_deref())?;

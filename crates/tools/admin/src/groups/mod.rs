@@ -27,8 +27,8 @@ mod undo;
 pub use backlog::{Backlog, backlog};
 pub use commit::commit_offsets;
 pub(crate) use commit::{ExpectedIds, commit_with_metadata};
+pub(crate) use coordinator::found_coordinator;
 pub use coordinator::{at_coordinator, at_transaction_coordinator};
-pub(crate) use coordinator::{find_group_coordinator, found_group_coordinator};
 pub use delete::{delete_group, delete_offsets};
 pub use description::{Ages, GroupDescription, GroupPartition, Progress, describe_group};
 pub use diagnosis::{

@@ -1,18 +1,14 @@
 //! Repeats requests while a coordinator loads, moves or is unreachable.
 
-use std::time::Duration;
-
 use anyhow::{Error, Result};
-use client::ClientError;
+pub(crate) use client::BACKOFF;
+use client::{COORDINATOR_CHANGES, ClientError};
 use tokio::time::{Instant, sleep};
 use types::ErrorCode;
 
 use crate::brokers::Brokers;
 use crate::error_advice::{Refusal, refusal};
 use crate::explain::io_kind;
-
-/// Kafka's default of `retry.backoff.ms`.
-pub(crate) const BACKOFF: Duration = Duration::from_millis(100);
 
 /// The time in which a request is repeated. A task that must be `Send` loops over this instead of calling
 /// [`retrying`], because the compiler can't prove that of an async closure that borrows.
@@ -61,13 +57,7 @@ pub fn ensure_coordinator_ready(what: &str, code: i16) -> Result<()> {
 
 fn is_retriable(error: &Error) -> bool {
     if let Some(refusal) = error.downcast_ref::<Refusal>() {
-        return matches!(
-            ErrorCode::from_code(refusal.code()),
-            ErrorCode::CoordinatorLoadInProgress
-                | ErrorCode::CoordinatorNotAvailable
-                | ErrorCode::NotCoordinator
-                | ErrorCode::ConcurrentTransactions
-        );
+        return COORDINATOR_CHANGES.contains(&ErrorCode::from_code(refusal.code()));
     }
     io_kind(error).is_some()
         || matches!(

@@ -63,7 +63,7 @@ pub async fn compare_records(
                     "",
                 )
             };
-            if !comparison.sides.source.leaders.contains_key(&place) {
+            if !comparison.sides.source.has(&place) {
                 let is_new = is_stopped && stop.is_none();
                 findings.push(skipped(
                     if is_new { Severity::Note } else { Severity::Blocking },

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Error, Result, ensure};
-use client::ClientError;
+use client::{ClientError, LEADER_CHANGES};
 use tokio::time::{Instant, sleep};
 use types::ErrorCode;
 use wire::messages::DescribeConfigsRequest;
@@ -16,22 +16,7 @@ use crate::connection::Connection;
 use crate::error_advice::{CONNECT_ADVICE, Refusal, accepted, from_source};
 use crate::groups::{BACKOFF, EARLIEST, FoundOffsets, LATEST, TopicPartition, offsets_at, stable_offsets};
 use crate::message_fields::str_bytes;
-use crate::partitions::leaders;
 use crate::printable::printable;
-
-/// The errors of a leader change, or of replicas that are catching up.
-const PASSING: [ErrorCode; 10] = [
-    ErrorCode::LeaderNotAvailable,
-    ErrorCode::NotLeaderOrFollower,
-    ErrorCode::UnknownTopicOrPartition,
-    ErrorCode::ReplicaNotAvailable,
-    ErrorCode::OffsetNotAvailable,
-    ErrorCode::RequestTimedOut,
-    ErrorCode::NetworkException,
-    ErrorCode::KafkaStorageError,
-    ErrorCode::NotEnoughReplicas,
-    ErrorCode::NotEnoughReplicasAfterAppend,
-];
 
 /// A cluster, with the leaders of its partitions.
 #[derive(Debug)]
@@ -41,7 +26,6 @@ pub(super) struct Side {
     is_source: bool,
     pub(super) id: String,
     pub(super) brokers: Brokers,
-    pub(super) leaders: BTreeMap<TopicPartition, i32>,
     pub(super) timeout_ms: i32,
 }
 
@@ -100,14 +84,19 @@ async fn generation(connection: &Connection) -> Result<String> {
 impl Side {
     async fn connect(name: &'static str, connection: &Connection) -> Result<Self> {
         let (brokers, metadata) = Brokers::of(connection).await?;
+        brokers.router.add_leaders(&metadata);
         Ok(Self {
             name,
             is_source: false,
-            leaders: leaders(&metadata),
             id: metadata.cluster_id.unwrap_or_default().to_string(),
             brokers,
             timeout_ms: connection.timeout_ms(),
         })
+    }
+
+    /// Whether the cluster has this partition.
+    pub(super) fn has(&self, place: &TopicPartition) -> bool {
+        self.brokers.router.leader(place).is_some()
     }
 
     /// Runs `attempt` with the partition's leader. After an error that passes, it is repeated for the command's timeout.
@@ -118,11 +107,8 @@ impl Side {
     ) -> Result<T> {
         let mut first_failure = None;
         loop {
-            let leader = self
-                .leaders
-                .get(place)
-                .copied()
-                .filter(|leader| self.brokers.address(*leader).is_some());
+            let leader = self.brokers.router.leader(place);
+            let leader = leader.filter(|leader| self.brokers.address(*leader).is_some());
             let error = match leader {
                 Some(leader) => match attempt(&mut self.brokers, leader).await {
                     Ok(value) => return Ok(value),
@@ -138,7 +124,7 @@ impl Side {
             }
             sleep(BACKOFF).await;
             if let Ok(metadata) = self.brokers.refresh(Some(&[place.0.as_str()])).await {
-                self.leaders.extend(leaders(&metadata));
+                self.brokers.router.add_leaders(&metadata);
             }
         }
     }
@@ -207,5 +193,5 @@ fn passes(error: &Error) -> bool {
     let code = error
         .downcast_ref::<Refusal>()
         .map(|refusal| ErrorCode::from_code(refusal.code()));
-    code.map_or(error.is::<ClientError>(), |code| PASSING.contains(&code))
+    code.map_or(error.is::<ClientError>(), |code| LEADER_CHANGES.contains(&code))
 }

@@ -1,74 +1,48 @@
-//! A connection for the requests that any broker answers. After a failure, it moves on to the next known broker.
+//! A connection for the requests that any broker answers. It leaves a broker that fails or is cut off.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result};
-use client::{Client, ClientError, Connector};
-use tokio::sync::watch;
+use client::{Call, Client, ClientError, Reply, Router};
+use futures::future::BoxFuture;
 use types::ErrorCode;
 use wire::protocol::Request;
 
-use super::routes::Routes;
-use crate::connection::Connection;
 use crate::error_advice::Refusal;
 
 /// How long a broker may take for a lookup before the next one is asked. The limit doubles with each timeout in a row,
 /// up to the command's timeout.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+/// A cut-off broker is kept at least this long, because each search for another one may log in to all brokers.
+const SEARCH_PAUSE: Duration = Duration::from_secs(5);
 
-/// Opens the member's connections.
-#[derive(Debug, Clone)]
-pub(super) struct Dialer {
-    connector: Connector,
-    client_id: String,
-    bootstrap: Vec<String>,
-    /// The time limit for one response.
-    pub(super) timeout: Duration,
-}
-
-impl Dialer {
-    pub(super) fn new(connection: &Connection, client_id: &str) -> Self {
-        Self {
-            connector: connection.connector(),
-            client_id: client_id.to_owned(),
-            bootstrap: connection.bootstrap().split(',').map(str::to_owned).collect(),
-            timeout: connection.timeout(),
-        }
-    }
-
-    pub(super) async fn connect(&self, address: &str, timeout: Duration) -> Result<Client, ClientError> {
-        Client::connect_with(&self.connector, address, &self.client_id, timeout).await
-    }
-}
-
-/// A connection to one of the bootstrap servers, or to one of the brokers in `routes`.
+/// A connection to one of the bootstrap servers, or to one of the known brokers.
 #[derive(Debug)]
 pub(super) struct AnyBroker {
-    dialer: Dialer,
-    routes: watch::Receiver<Routes>,
+    pub(super) router: Arc<Router>,
     client: Option<Client>,
-    attempts: usize,
+    turn: usize,
     timeout: Duration,
 }
 
 impl AnyBroker {
-    pub(super) fn new(dialer: Dialer, routes: watch::Receiver<Routes>) -> Self {
+    pub(super) fn new(router: &Arc<Router>) -> Self {
         Self {
-            timeout: LOOKUP_TIMEOUT.min(dialer.timeout),
-            dialer,
-            routes,
+            router: Arc::clone(router),
             client: None,
-            attempts: 0,
+            turn: 0,
+            timeout: LOOKUP_TIMEOUT.min(router.timeout()),
         }
     }
 
-    pub(super) async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response> {
-        let answer = self.call_once(request).await;
+    pub(super) async fn call<R: Request + Sync>(&mut self, request: &R) -> Result<R::Response> {
+        let answer = self.send(Call::new(request, i16::MAX)).await;
         let error = answer.as_ref().err().and_then(Error::downcast_ref);
         let is_late = matches!(error, Some(ClientError::Timeout { .. }));
         let timeout = if is_late { self.timeout * 2 } else { LOOKUP_TIMEOUT };
-        self.timeout = timeout.min(self.dialer.timeout);
-        answer
+        self.timeout = timeout.min(self.router.timeout());
+        Ok(answer?.decode::<R>()?)
     }
 
     /// Makes the next call ask another broker.
@@ -76,25 +50,25 @@ impl AnyBroker {
         self.client = None;
     }
 
-    async fn call_once<R: Request>(&mut self, request: &R) -> Result<R::Response> {
-        let mut client = match self.client.take() {
-            Some(client) => client,
-            None => {
-                let address = self.next_address().context("no broker is known")?;
-                self.dialer.connect(&address, self.timeout).await?
+    fn send<'a>(&'a mut self, call: Call<'a>) -> BoxFuture<'a, Result<Reply>> {
+        Box::pin(async move {
+            let mut open = self.client.take();
+            if let Some(client) = open.as_mut().filter(|client| client.age() >= SEARCH_PAUSE) {
+                client.greet_again(self.timeout).await?;
+                open = open.filter(|client| !client.is_cut_off());
             }
-        };
-        let response = client.call(request, self.timeout).await?;
-        self.client = Some(client);
-        Ok(response)
-    }
-
-    fn next_address(&mut self) -> Option<String> {
-        let routes = self.routes.borrow();
-        let known = self.dialer.bootstrap.iter().chain(routes.addresses.values());
-        let index = self.attempts.checked_rem(known.clone().count())?;
-        self.attempts = index + 1;
-        known.into_iter().nth(index).cloned()
+            let mut client = match open {
+                Some(client) => client,
+                None => {
+                    let opening = self.router.open_any(self.turn, self.timeout);
+                    self.turn += 1;
+                    opening.await.context("no broker is known")??
+                }
+            };
+            let reply = client.send(call, self.timeout).await?;
+            self.client = Some(client);
+            Ok(reply)
+        })
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Error, Result, anyhow};
-use client::{Client, ClientError};
+use client::{Client, ClientError, Router};
 use records::BatchError;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::{AbortHandle, JoinError, JoinSet};
@@ -15,7 +15,7 @@ use types::{ErrorCode, TopicId, Uuid};
 
 use super::acks::{Ack, AckOutcome};
 use super::acquired::ShareRecord;
-use super::any_broker::{AnyBroker, Dialer, is_final};
+use super::any_broker::{AnyBroker, is_final};
 use super::backoff::Backoff;
 use super::call::{Answer, Call, Member};
 use super::membership::Membership;
@@ -47,7 +47,7 @@ pub struct Polled {
 #[derive(Debug)]
 pub struct ShareConsumer {
     member: Arc<Member>,
-    dialer: Arc<Dialer>,
+    router: Arc<Router>,
     routes: watch::Receiver<Routes>,
     /// Makes `follow_leaders` look up the leaders.
     doubt: Arc<Notify>,
@@ -100,23 +100,23 @@ impl ShareConsumer {
     pub async fn join(connection: &Connection, options: ShareOptions) -> Result<Self> {
         // A wrong address or password ends the command at once, with the advice that all commands give.
         drop(connection.connect().await?);
-        let dialer = Dialer::new(connection, &options.client_id);
+        let router = Arc::new(connection.router_as(&options.client_id));
         let id = str_bytes(&TopicId(Uuid::from_u128(rand::random())).to_string());
         let member = Arc::new(Member { id, options });
         let ((sender, routes), doubt) = (watch::channel(Routes::default()), Arc::new(Notify::new()));
         let mut background = JoinSet::new();
-        let broker = AnyBroker::new(dialer.clone(), routes.clone());
+        let broker = AnyBroker::new(&router);
         let lookups = follow_leaders(broker, Arc::clone(&member), sender.clone(), Arc::clone(&doubt));
         let lookups = background.spawn(lookups);
-        let mut membership = Membership::new(Arc::clone(&member), dialer.clone(), sender, Arc::clone(&doubt));
+        let mut membership = Membership::new(Arc::clone(&member), &router, sender, Arc::clone(&doubt));
         membership
-            .heartbeat_until(Some(Instant::now() + dialer.timeout))
+            .heartbeat_until(Some(Instant::now() + router.timeout()))
             .await?;
         let (leave, left) = oneshot::channel();
         background.spawn(membership.run(left));
         Ok(Self {
             member,
-            dialer: Arc::new(dialer),
+            router,
             routes,
             doubt,
             leave,
@@ -257,19 +257,19 @@ impl ShareConsumer {
         for (&id, leader) in &mut self.leaders {
             let Some(call) = next(leader) else { continue };
             let client = leader.client.take();
-            let (member, dialer) = (Arc::clone(&self.member), Arc::clone(&self.dialer));
-            let (routes, doubt) = (self.routes.clone(), Arc::clone(&self.doubt));
+            let (member, router) = (Arc::clone(&self.member), Arc::clone(&self.router));
+            let doubt = Arc::clone(&self.doubt);
             let due = call.wait.unwrap_or_default();
             let exchange = async move {
                 let mut client = match client {
                     Some(client) => client,
                     None => {
-                        let address = routes.borrow().addresses.get(&id).cloned();
+                        let address = router.address(id);
                         let address = address.ok_or_else(|| anyhow!("broker {id} is not in the cluster"))?;
-                        Box::pin(dialer.connect(&address, dialer.timeout)).await?
+                        router.open(&address, router.timeout()).await?
                     }
                 };
-                let answer = call.send(&mut client, &member, dialer.timeout).await?;
+                let answer = call.send(&mut client, &member, router.timeout()).await?;
                 accepted(
                     "reading from the share group",
                     answer.error_code,

@@ -4,19 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use client::Client;
+use client::{Client, KeyType, Router, coordinator_request};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use types::ErrorCode;
 use wire::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 
-use super::any_broker::{AnyBroker, Dialer, is_final};
+use super::any_broker::{AnyBroker, is_final};
 use super::backoff::Backoff;
 use super::call::Member;
 use super::routes::Routes;
 use crate::connection::host_port;
 use crate::error_advice::{accepted, is_refused_with};
-use crate::groups::{find_group_coordinator, found_group_coordinator};
+use crate::groups::found_coordinator;
 use crate::message_fields::{group_id, str_bytes, topic_name};
 
 const JOINING: i32 = 0;
@@ -30,7 +30,6 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(super) struct Membership {
     member: Arc<Member>,
-    dialer: Dialer,
     lookups: AnyBroker,
     routes: watch::Sender<Routes>,
     doubt: Arc<Notify>,
@@ -42,11 +41,15 @@ pub(super) struct Membership {
 }
 
 impl Membership {
-    pub(super) fn new(member: Arc<Member>, dialer: Dialer, routes: watch::Sender<Routes>, doubt: Arc<Notify>) -> Self {
+    pub(super) fn new(
+        member: Arc<Member>,
+        router: &Arc<Router>,
+        routes: watch::Sender<Routes>,
+        doubt: Arc<Notify>,
+    ) -> Self {
         Self {
             member,
-            lookups: AnyBroker::new(dialer.clone(), routes.subscribe()),
-            dialer,
+            lookups: AnyBroker::new(router),
             routes,
             doubt,
             coordinator: None,
@@ -112,7 +115,7 @@ impl Membership {
             // A heartbeat with all its fields is answered with the assignment, even if an earlier answer was lost.
             .with_subscribed_topic_names(Some(topics.collect()));
         let what = format!("the heartbeat in share group {}", options.group);
-        let timeout = HEARTBEAT_TIMEOUT.min(self.dialer.timeout);
+        let timeout = HEARTBEAT_TIMEOUT.min(self.lookups.router.timeout());
         let mut coordinator = match self.coordinator.take() {
             Some(coordinator) => coordinator,
             None => self.connect(timeout).await?,
@@ -126,13 +129,11 @@ impl Membership {
 
     async fn connect(&mut self, timeout: Duration) -> Result<Client> {
         let group = &self.member.options.group;
-        let response = self.lookups.call(&find_group_coordinator(group)).await?;
-        let found = found_group_coordinator(response, group)?;
+        let response = self.lookups.call(&coordinator_request(KeyType::Group, group)).await?;
+        let found = found_coordinator(response.coordinators.into_iter().next(), KeyType::Group, group)?;
         self.lookups.disconnect();
-        Ok(self
-            .dialer
-            .connect(&host_port(&found.host, found.port), timeout)
-            .await?)
+        let address = host_port(&found.host, found.port);
+        Ok(self.lookups.router.open(&address, timeout).await?)
     }
 
     fn on_response(&mut self, response: ShareGroupHeartbeatResponse) {

@@ -26,7 +26,6 @@ pub(super) type Place = (Uuid, i32);
 #[derive(Debug, Default)]
 pub(super) struct Routes {
     pub(super) assignment: BTreeSet<Place>,
-    pub(super) addresses: BTreeMap<i32, String>,
     /// The names of the topics. Deleted topics keep theirs, because a call for them may be in flight.
     pub(super) names: BTreeMap<Uuid, Arc<str>>,
     /// Partitions without a leader are left out.
@@ -50,7 +49,7 @@ impl Routes {
         self.assignment.iter().all(|place| self.leaders.contains_key(place))
     }
 
-    fn on_metadata(&mut self, metadata: &MetadataResponse, addresses: BTreeMap<i32, String>) {
+    fn on_metadata(&mut self, metadata: &MetadataResponse, addresses: &BTreeMap<i32, String>) {
         self.leaders.clear();
         for topic in metadata.topics.iter().filter(|topic| topic.error_code == 0) {
             let Some(name) = &topic.name else { continue };
@@ -59,9 +58,6 @@ impl Routes {
             let led = led.filter(|partition| addresses.contains_key(&partition.leader_id.0));
             let led = led.map(|partition| ((topic.topic_id, partition.partition_index), partition.leader_id.0));
             self.leaders.extend(led);
-        }
-        if !addresses.is_empty() {
-            self.addresses = addresses;
         }
     }
 }
@@ -99,6 +95,9 @@ async fn look_up(broker: &mut AnyBroker, request: &MetadataRequest, routes: &wat
         error.filter(is_final).map_or(Ok(()), Err)?;
     }
     let addresses = addresses(&metadata).inspect_err(|_| broker.disconnect())?;
-    routes.send_modify(|routes| routes.on_metadata(&metadata, addresses));
+    if !addresses.is_empty() {
+        broker.router.set_brokers(addresses.clone());
+    }
+    routes.send_modify(|routes| routes.on_metadata(&metadata, &addresses));
     Ok(())
 }

@@ -20,7 +20,7 @@ const BACKOFF: Duration = Duration::from_millis(100);
 const ADD_PARTITIONS_BACKOFF: Duration = Duration::from_millis(20);
 
 /// Sends `request` until `error_code` finds no error in the response. `what` names the operation in errors.
-pub(super) async fn call<R: Request>(
+pub(super) async fn call<R: Request + Sync>(
     client: &mut Client,
     what: &str,
     request: &R,

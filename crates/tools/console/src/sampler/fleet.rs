@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use admin::connection::{CLIENT_ID, Connection};
+use admin::connection::Connection;
 use client::{Client, ClientError};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -120,7 +120,7 @@ impl<T: Send + 'static> Fleet<T> {
 }
 
 /// Sends the requests. A broker closes idle connections, so a failure of `open` is followed by a new connection.
-async fn exchange<R: Request>(
+async fn exchange<R: Request + Sync>(
     connection: &Connection,
     address: &str,
     open: Option<Client>,
@@ -132,11 +132,11 @@ async fn exchange<R: Request>(
     {
         return done;
     }
-    let client = Client::connect_with(&connection.connector(), address, CLIENT_ID, wait.min(CONNECT_WAIT)).await?;
+    let client = connection.router().open(address, wait.min(CONNECT_WAIT)).await?;
     call_each(client, requests, wait).await
 }
 
-async fn call_each<R: Request>(
+async fn call_each<R: Request + Sync>(
     mut client: Client,
     requests: &[R],
     wait: Duration,

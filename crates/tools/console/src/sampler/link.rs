@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use admin::broker_choice::leave_if_cut_off;
-use admin::connection::{CLIENT_ID, Cluster, Connection};
+use admin::connection::{Cluster, Connection};
 use anyhow::{Error, Result, anyhow};
-use client::{Client, ClientError, ConnectError};
+use client::{ClientError, ConnectError};
+use futures::StreamExt as _;
 use futures::future::BoxFuture;
-use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use super::topology::Broker;
 
@@ -16,8 +15,6 @@ use super::topology::Broker;
 pub(super) const CONNECT_WAIT: Duration = Duration::from_secs(4);
 /// The longest wait for a response.
 pub(super) const ANSWER_WAIT: Duration = Duration::from_secs(10);
-/// The bootstrap servers get this head start over the other brokers, which saves those a login.
-const HEAD_START: Duration = Duration::from_millis(100);
 /// How many known brokers are tried beside the bootstrap servers.
 const FALLBACKS_MAX: usize = 5;
 /// The pause after a search for a broker that has a controller. Each search logs in to all brokers.
@@ -44,7 +41,7 @@ impl Link {
             && matches!(timeout(patience, cluster.greet_again()).await, Ok(Ok(())))
         {
             if cluster.is_cut_off() && self.searched.is_none_or(|at| at.elapsed() >= SEARCH_PAUSE) {
-                leave_if_cut_off(connection, cluster).await;
+                cluster.leave_if_cut_off(&connection.router()).await;
                 self.searched = Some(Instant::now());
             }
             let started = Instant::now();
@@ -56,7 +53,7 @@ impl Link {
         }
         self.cluster = None;
         let cluster = self.cluster.insert(connect(connection, known).await?);
-        leave_if_cut_off(connection, cluster).await;
+        cluster.leave_if_cut_off(&connection.router()).await;
         let started = Instant::now();
         Ok((question(cluster).await?, started.elapsed()))
     }
@@ -77,25 +74,12 @@ pub(super) fn is_login_refused(error: &Error) -> bool {
 
 /// Connects to the server that answers first. If none does, the error is that of the first bootstrap server.
 async fn connect(connection: &Connection, known: &[Broker]) -> Result<Cluster> {
-    let bootstrap = connection.bootstrap();
-    let mut addresses: Vec<(String, Duration)> =
-        bootstrap.split(',').map(|it| (it.to_owned(), Duration::ZERO)).collect();
-    for address in known.iter().take(FALLBACKS_MAX).map(Broker::address) {
-        if addresses.iter().all(|(listed, _)| *listed != address) {
-            addresses.push((address, HEAD_START));
-        }
-    }
-    let mut attempts = JoinSet::new();
-    for (rank, (address, delay)) in addresses.into_iter().enumerate() {
-        let (connector, wait) = (connection.connector(), connection.timeout().min(CONNECT_WAIT));
-        attempts.spawn(async move {
-            sleep(delay).await;
-            (rank, Client::connect_with(&connector, &address, CLIENT_ID, wait).await)
-        });
-    }
+    let fallbacks = Vec::from_iter(known.iter().take(FALLBACKS_MAX).map(Broker::address));
+    let router = connection.router();
+    let mut attempts = router.bootstrap(&fallbacks, connection.timeout().min(CONNECT_WAIT));
     let mut failure = anyhow!("no broker responds");
-    while let Some(attempt) = attempts.join_next().await {
-        match attempt? {
+    while let Some(attempt) = attempts.next().await {
+        match (attempt.rank, attempt.result) {
             (_, Ok(client)) => return Ok(Cluster::new(client, connection.timeout().min(ANSWER_WAIT))),
             (_, Err(error @ ClientError::Security(ConnectError::Refused(_)))) => return Err(error.into()),
             (0, Err(error)) => failure = error.into(),

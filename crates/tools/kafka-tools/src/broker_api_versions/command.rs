@@ -29,7 +29,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         let address = brokers.address(broker).unwrap_or_default();
         let name = format!("{address} (id: {broker} rack: {rack} isFenced: false)");
         let text = match brokers.ranges(broker).await {
-            Ok(ranges) => versions(ranges),
+            Ok(ranges) => versions(&ranges),
             Err(error) => format!("ERROR: {error:#}"),
         };
         write_line(&format!("{name} -> {text}"))?;

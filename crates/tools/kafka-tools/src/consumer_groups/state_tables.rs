@@ -21,8 +21,8 @@ pub(super) async fn describe_states(groups: &[String], verbose: bool, brokers: &
     let groups = all(groups, brokers).await?;
     for group in groups {
         if announce(&group, 1)? {
-            let address = brokers.address(group.coordinator).unwrap_or(MISSING);
-            write_line(&state_table(&group, address, verbose))?;
+            let address = brokers.address(group.coordinator).unwrap_or_else(|| MISSING.to_owned());
+            write_line(&state_table(&group, &address, verbose))?;
         }
     }
     Ok(())

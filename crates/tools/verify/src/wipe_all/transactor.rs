@@ -150,7 +150,7 @@ impl<'a> Transactor<'a> {
     }
 
     /// `read` takes the error code and the result from a response.
-    fn call<R: Request, T>(
+    fn call<R: Request + Sync, T>(
         &mut self,
         broker: i32,
         request: &R,

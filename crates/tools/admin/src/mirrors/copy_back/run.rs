@@ -82,7 +82,7 @@ pub async fn copy_back(
     }
     result.copy(sides, &mut ways, writes).await?;
     for (group, mut commits) in groups.clone() {
-        commits.retain(|place, _| sides.source.leaders.contains_key(place));
+        commits.retain(|place, _| sides.source.has(place));
         for (place, (offset, _)) in &mut commits {
             *offset = ways.get(place).map_or(*offset, |way| way.translate(*offset));
         }
@@ -108,7 +108,7 @@ impl CopiedBack {
         ways: &mut Ways,
     ) -> Result<()> {
         let whole = format!("topic {}", topic.name);
-        if !sides.source.leaders.contains_key(&(topic.name.clone(), 0)) {
+        if !sides.source.has(&(topic.name.clone(), 0)) {
             let hint = "the user of --mirror-config needs Read and Write on it. If it is deleted, choose the others with --topics";
             self.report(Severity::Blocking, whole, "the source doesn't show it", hint);
         } else if matches!(topic.state, State::Failed | State::Stopping) {
@@ -142,7 +142,7 @@ impl CopiedBack {
         stop_offset: Option<i64>,
         commits: BTreeSet<i64>,
     ) -> Result<Option<WayBack>> {
-        if !sides.source.leaders.contains_key(place) {
+        if !sides.source.has(place) {
             let severity = if sides.own.bounds(place).await?.end > 0 {
                 Severity::Blocking
             } else {

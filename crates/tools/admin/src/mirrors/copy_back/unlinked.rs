@@ -121,7 +121,7 @@ async fn lineages(side: &mut Side) -> Result<Lineages> {
 }
 
 async fn has_records(side: &mut Side, topic: &str) -> Result<bool> {
-    let places = Vec::from_iter(side.leaders.keys().filter(|place| place.0 == topic).cloned());
+    let places = side.brokers.router.partitions(topic);
     for place in &places {
         let bounds = side.bounds(place).await?;
         if bounds.start < bounds.end {

@@ -255,7 +255,7 @@ impl Leaders {
         Ok(answers)
     }
 
-    async fn call<R: Request>(
+    async fn call<R: Request + Sync>(
         &self,
         leader: i32,
         request: &R,

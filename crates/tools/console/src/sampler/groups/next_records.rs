@@ -109,7 +109,7 @@ impl NextRecords {
                 .iter()
                 .find(|it| it.id == leader)
                 .map(Broker::address);
-            if brokers.address(leader) != address.as_deref() && brokers.refresh(Some(&[])).await.is_err() {
+            if brokers.address(leader) != address && brokers.refresh(Some(&[])).await.is_err() {
                 break;
             }
             let found = backlog(brokers, leader, place, offsets.clone()).await;

@@ -168,7 +168,7 @@ impl Poller {
             && snapshot
                 .brokers()
                 .iter()
-                .all(|it| brokers.address(it.id) == Some(it.address().as_str()));
+                .all(|it| brokers.address(it.id) == Some(it.address()));
         if !is_current && brokers.refresh(Some(&[])).await.is_err() {
             silent.extend(brokers.ids());
         }
