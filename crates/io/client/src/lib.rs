@@ -14,6 +14,7 @@ mod fields;
 mod leaders;
 mod offsets;
 mod range_reader;
+mod requests;
 mod router;
 mod sasl_client;
 
@@ -30,6 +31,7 @@ pub use fields::{Isolation, NO_REPLICA, broker_ids, by_topic, checked, host_port
 pub use leaders::{TopicPartition, leaders, metadata_request, replicas_of};
 pub use offsets::{EARLIEST, LATEST, epoch_ends_request, offsets_in, offsets_request};
 pub use range_reader::RangeReader;
+pub use requests::{PRODUCE_WITH_NAMES, configs_request, produce_request, produced_in};
 pub use router::{
     Attempt, BACKOFF, COORDINATOR_CHANGES, KeyType, LEADER_CHANGES, Proof, Router, coordinator_request, patience,
 };

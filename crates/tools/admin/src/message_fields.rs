@@ -1,6 +1,6 @@
 //! Converts between plain values and the fields of requests and responses.
 
-pub use client::{broker_ids, str_bytes, topic_name};
+pub use client::{broker_ids, produce_request, produced_in, str_bytes, topic_name};
 use types::{TopicId, Uuid};
 use wire::messages::GroupId;
 

@@ -1,19 +1,14 @@
 //! Writes one record with `acks=all`, without librdkafka. The request is never repeated, so it can't write a duplicate.
 
 use anyhow::{Context as _, Error, Result};
+use client::{PRODUCE_WITH_NAMES, produce_request, produced_in};
 use records::{BatchBuilder, Compression, NewRecord};
 use types::ErrorCode;
-use wire::messages::ProduceRequest;
-use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use crate::brokers::Brokers;
 use crate::error_advice::refusal;
 use crate::groups::TopicPartition;
-use crate::message_fields::topic_name;
 use crate::partitions::leaders;
-
-/// The newest version of Produce that names topics. Later ones need the topic's id.
-const VERSION_WITH_NAMES: i16 = 12;
 
 /// The errors that a leader may also return after it has appended the record.
 const UNDECIDED: [ErrorCode; 6] = [
@@ -43,27 +38,18 @@ pub async fn write_record(
     timeout_ms: i32,
 ) -> Result<Written> {
     let (topic, partition) = place;
-    let data = PartitionProduceData::default()
-        .with_index(*partition)
-        .with_records(Some(
-            BatchBuilder::new().compression(compression).with(record).finish()?,
-        ));
-    let data = TopicProduceData::default().with_partition_data(vec![data]);
-    let request = ProduceRequest::default()
-        .with_topic_data(vec![data.with_name(topic_name(topic))])
-        .with_timeout_ms(timeout_ms)
-        .with_acks(-1);
+    let batch = BatchBuilder::new().compression(compression).with(record).finish()?;
+    let request = produce_request(topic, *partition, batch, timeout_ms);
     let leader = leaders(&brokers.refresh(Some(&[topic.as_str()])).await?).remove(place);
     let leader = leader.filter(|leader| *leader >= 0);
     let leader = leader.with_context(|| format!("partition {partition} of {topic} has no leader"))?;
     // Connect first, because only a failure after this leaves the result open.
     brokers.ranges(leader).await?;
-    let response = match brokers.call_up_to(leader, &request, VERSION_WITH_NAMES).await {
+    let response = match brokers.call_up_to(leader, &request, PRODUCE_WITH_NAMES).await {
         Ok(response) => response,
         Err(error) => return Ok(Written::Unknown(error)),
     };
-    let mut results = response.responses.iter().flat_map(|topic| &topic.partition_responses);
-    let Some(result) = results.next() else {
+    let Some(result) = produced_in(response) else {
         return Ok(Written::Unknown(Error::msg("the Produce response has no partition")));
     };
     let what = format!("writing to topic {topic}");

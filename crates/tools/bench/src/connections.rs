@@ -11,19 +11,17 @@ use std::time::{Duration, Instant};
 use admin::connection::CLIENT_ID;
 use admin::duration::parse_duration;
 use admin::file_limit::raise_file_limit;
-use admin::message_fields::topic_name;
 use admin::program::runtime;
 use admin::progress::thousands;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
-use client::Client;
+use client::{Client, PRODUCE_WITH_NAMES, produce_request};
 use parking_lot::Mutex;
 use records::{BatchBuilder, NewRecord};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use types::{ErrorCode, TimestampMs};
 use wire::messages::ProduceRequest;
-use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use super::enough::fraction;
 use super::latencies::{Latencies, Percentiles, latency_table};
@@ -32,8 +30,6 @@ use super::produce::PARTITIONS;
 use super::sender::Sender;
 use super::target::{Session, Subject, Target};
 
-/// The last version of Produce with topic names. Newer versions use topic ids.
-const NAMES_UNTIL: i16 = 12;
 /// The number of connections that are opened at the same time. It is low, because a broker's TCP listen backlog is
 /// small.
 const OPENING: usize = 32;
@@ -149,7 +145,8 @@ impl ConnectionsArgs {
             {
                 clients.push(client??);
             }
-            let request = request(&session.topic.name, i32::try_from(partition)?, &batch);
+            let (partition, timeout_ms) = (i32::try_from(partition)?, i32::try_from(GIVE_UP_AFTER.as_millis())?);
+            let request = produce_request(&session.topic.name, partition, batch.clone(), timeout_ms);
             let first = self.every.mul_f64(f64::from(number) / f64::from(self.connections));
             let (leader, connector) = (leader.clone(), session.connection.connector());
             opening.spawn(async move {
@@ -188,7 +185,7 @@ impl ConnectionsArgs {
                 let mut due = began + first;
                 while end.is_none_or(|end| due < end) && !stop.requested() {
                     tokio::time::sleep_until(due.into()).await;
-                    let response = client.call_up_to(&request, NAMES_UNTIL, GIVE_UP_AFTER).await?;
+                    let response = client.call_up_to(&request, PRODUCE_WITH_NAMES, GIVE_UP_AFTER).await?;
                     let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
                     if let Some(refused) = partitions.map(|partition| partition.error_code).find(|code| *code != 0) {
                         bail!(
@@ -221,17 +218,4 @@ impl ConnectionsArgs {
         }
         Ok(latencies.lock().clone())
     }
-}
-
-fn request(topic: &str, partition: i32, batch: &bytes::Bytes) -> ProduceRequest {
-    let data = PartitionProduceData::default()
-        .with_index(partition)
-        .with_records(Some(batch.clone()));
-    let topic = TopicProduceData::default()
-        .with_name(topic_name(topic))
-        .with_partition_data(vec![data]);
-    ProduceRequest::default()
-        .with_acks(-1)
-        .with_timeout_ms(i32::try_from(GIVE_UP_AFTER.as_millis()).unwrap_or(i32::MAX))
-        .with_topic_data(vec![topic])
 }

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use client::{checked, topic_name};
+use client::{checked, configs_request};
 use metadata::ConfigMap;
 use metadata::proto::ConfigResourceType;
 use mirror::{GROUP_DEFAULTS, GroupSettings};
 use types::{BrokerId, ErrorCode};
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::DescribeConfigsResult;
 use wire::messages::{ConsumerGroupDescribeRequest, DescribeConfigsRequest, ListConfigResourcesRequest};
 
@@ -53,8 +52,8 @@ impl Source {
         }
         ids.retain(|id| !id.is_empty() && takes(id));
         for ids in ids.chunks(GROUPS_AT_ONCE) {
-            let resources = ids.iter().map(|id| resource(ConfigResourceType::Group, id)).collect();
-            let request = DescribeConfigsRequest::default().with_resources(resources);
+            let names = Vec::from_iter(ids.iter().map(String::as_str));
+            let request = configs_request(ConfigResourceType::Group as i8, &names, None);
             let results = self.call(&address, &request, i16::MAX).await?.results;
             let results: BTreeMap<_, _> = results
                 .iter()
@@ -89,9 +88,8 @@ impl Source {
     /// The values that one broker has for [`GROUP_DEFAULTS`].
     pub(crate) async fn group_defaults(&self) -> Result<ConfigMap, Refusal> {
         let (id, address) = self.reachable_broker().await?;
-        let keys = GROUP_DEFAULTS.map(|key| topic_name(key).0).to_vec();
-        let broker = resource(ConfigResourceType::Broker, &id.to_string()).with_configuration_keys(Some(keys));
-        let request = DescribeConfigsRequest::default().with_resources(vec![broker]);
+        let name = id.to_string();
+        let request = configs_request(ConfigResourceType::Broker as i8, &[&name], Some(&GROUP_DEFAULTS));
         let results = self.call(&address, &request, i16::MAX).await?.results;
         configs_in(results.first(), None)
             .map_err(|code| Refusal::new(code, format!("the source answers {}", code.name())))
@@ -107,13 +105,6 @@ impl Source {
         }
         Err(last)
     }
-}
-
-fn resource(kind: ConfigResourceType, name: &str) -> DescribeConfigsResource {
-    DescribeConfigsResource::default()
-        .with_resource_type(kind as i8)
-        .with_resource_name(topic_name(name).0)
-        .with_configuration_keys(None)
 }
 
 fn configs_in(result: Option<&DescribeConfigsResult>, origin: Option<i8>) -> Result<ConfigMap, ErrorCode> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use access::Operation;
 use bytes::Bytes;
-use client::{checked, metadata_request, topic_name};
+use client::{checked, configs_request, metadata_request};
 use futures::future::try_join_all;
 use metadata::MetadataImage;
 use metadata::proto::mirror_call::Call;
@@ -13,11 +13,8 @@ use metadata::record::uuid_bytes;
 use mirror::{SourceConfig, SourceMetadata, SourceTopic};
 use rpc::PeerAddress;
 use types::{BrokerId, ErrorCode, LeaderEpoch, TopicName};
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::metadata_response::MetadataResponseTopic;
-use wire::messages::{
-    DescribeClusterRequest, DescribeConfigsRequest, DescribeLogDirsRequest, MetadataRequest, MetadataResponse,
-};
+use wire::messages::{DescribeClusterRequest, DescribeLogDirsRequest, MetadataRequest, MetadataResponse};
 use wire::{ANCESTRY_TAG, OwnCall, ancestry_of};
 
 use super::Source;
@@ -91,13 +88,7 @@ impl Source {
     /// Passes each topic's configs to `take`.
     pub(crate) async fn configs(&self, topics: &[&str], mut take: impl FnMut(&str, Configs)) -> Result<(), Refusal> {
         for names in topics.chunks(CONFIGS_AT_ONCE) {
-            let resource = DescribeConfigsResource::default()
-                .with_resource_type(ConfigResourceType::Topic as i8)
-                .with_configuration_keys(None);
-            let resources = names
-                .iter()
-                .map(|name| resource.clone().with_resource_name(topic_name(name).0));
-            let request = DescribeConfigsRequest::default().with_resources(resources.collect());
+            let request = configs_request(ConfigResourceType::Topic as i8, names, None);
             let results = self.call_any(&request, i16::MAX).await?.results;
             let results: BTreeMap<_, _> = results
                 .iter()

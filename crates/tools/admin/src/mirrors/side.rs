@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Error, Result, ensure};
-use client::{ClientError, LEADER_CHANGES};
+use client::{ClientError, LEADER_CHANGES, configs_request};
 use tokio::time::{Instant, sleep};
 use types::ErrorCode;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use super::{Call, MirrorClient, MirrorStatus, NoArguments};
 use crate::brokers::Brokers;
@@ -15,7 +13,6 @@ use crate::configs::ResourceType;
 use crate::connection::Connection;
 use crate::error_advice::{CONNECT_ADVICE, Refusal, accepted, from_source};
 use crate::groups::{BACKOFF, EARLIEST, FoundOffsets, LATEST, TopicPartition, offsets_at, stable_offsets};
-use crate::message_fields::str_bytes;
 use crate::printable::printable;
 
 /// A cluster, with the leaders of its partitions.
@@ -135,11 +132,7 @@ impl Side {
 
     /// A topic's effective configs.
     pub(super) async fn configs(&mut self, topic: &str) -> Result<BTreeMap<String, String>> {
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(ResourceType::Topic.code())
-            .with_resource_name(str_bytes(topic))
-            .with_configuration_keys(None);
-        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+        let request = configs_request(ResourceType::Topic.code(), &[topic], None);
         let found = self.brokers.call_any(&request).await?.results.pop();
         let found = found.context("the response lacks the topic")?;
         accepted(

@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use super::description::TopicDescription;
 use crate::configs::ResourceType;
 use crate::connection::Cluster;
 use crate::error_advice::accepted;
-use crate::message_fields::str_bytes;
 
 /// The configuration that sets a topic's min ISR.
 pub const MIN_ISR: &str = "min.insync.replicas";
@@ -48,11 +46,7 @@ pub async fn effective_configs(cluster: &mut Cluster, topic: &TopicDescription) 
 
 /// A request for the configuration `key` of each topic, or for all its configurations.
 pub(super) fn configs_request(topics: &[TopicDescription], key: Option<&str>) -> DescribeConfigsRequest {
-    let resources = topics.iter().map(|topic| {
-        DescribeConfigsResource::default()
-            .with_resource_type(ResourceType::Topic.code())
-            .with_resource_name(str_bytes(&topic.topic))
-            .with_configuration_keys(key.map(|key| vec![str_bytes(key)]))
-    });
-    DescribeConfigsRequest::default().with_resources(resources.collect())
+    let names = Vec::from_iter(topics.iter().map(|topic| topic.topic.as_str()));
+    let keys = key.as_ref().map(std::slice::from_ref);
+    client::configs_request(ResourceType::Topic.code(), &names, keys)
 }

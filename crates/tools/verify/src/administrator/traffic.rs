@@ -5,12 +5,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use admin::error_advice::accepted;
 use admin::groups::{TopicPartition, commit_offsets, committed_offsets};
-use admin::message_fields::topic_name;
+use admin::message_fields::{produce_request, produced_in};
 use anyhow::{Context as _, Result, ensure};
 use records::{BatchBuilder, NewRecord};
 use types::TimestampMs;
-use wire::messages::ProduceRequest;
-use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use super::rounds::Administrator;
 use crate::probe::VERSION_WITH_NAMES;
@@ -68,24 +66,10 @@ impl Administrator {
         for serial in serials.clone() {
             batch.append(NewRecord::new(now, serial.to_string(), serial.to_string()));
         }
-        let data = PartitionProduceData::default()
-            .with_index(place.1)
-            .with_records(Some(batch.finish()?));
-        let topic = TopicProduceData::default()
-            .with_name(topic_name(&place.0))
-            .with_partition_data(vec![data]);
-        let request = ProduceRequest::default()
-            .with_acks(-1)
-            .with_timeout_ms(self.probe.connection.timeout_ms())
-            .with_topic_data(vec![topic]);
+        let request = produce_request(&place.0, place.1, batch.finish()?, self.probe.connection.timeout_ms());
         let answer = self.probe.ask(async |brokers| {
             let response = brokers.call_up_to(leader, &request, VERSION_WITH_NAMES).await?;
-            let result = response
-                .responses
-                .into_iter()
-                .flat_map(|topic| topic.partition_responses)
-                .next();
-            let result = result.context("the Produce response has no partition")?;
+            let result = produced_in(response).context("the Produce response has no partition")?;
             accepted("producing", result.error_code, result.error_message.as_deref())?;
             Ok(result.base_offset)
         });

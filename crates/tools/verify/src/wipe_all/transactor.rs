@@ -6,14 +6,13 @@ use std::time::{Duration, Instant};
 
 use admin::error_advice::accepted;
 use admin::groups::{at_coordinator, at_transaction_coordinator};
-use admin::message_fields::{group_id, str_bytes, topic_name};
+use admin::message_fields::{group_id, produce_request, produced_in, str_bytes, topic_name};
 use anyhow::{Context as _, Result};
 use history::restore::{GroupOffsets, RestoreEvent};
 use records::{BatchBuilder, NewRecord};
 use types::{ErrorCode, ProducerIdAndEpoch, TimestampMs};
-use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
-use wire::messages::{EndTxnRequest, InitProducerIdRequest, ProduceRequest, TransactionalId, TxnOffsetCommitRequest};
+use wire::messages::{EndTxnRequest, InitProducerIdRequest, TransactionalId, TxnOffsetCommitRequest};
 use wire::protocol::Request;
 
 use super::notes::{Notes, now_ms};
@@ -93,20 +92,11 @@ impl<'a> Transactor<'a> {
             .producer(self.identity.id, self.identity.epoch, sequence)
             .transactional(true)
             .with(NewRecord::new(TimestampMs(now_ms()), key, value));
-        let data = PartitionProduceData::default()
-            .with_index(index)
-            .with_records(Some(batch.finish()?));
-        let topic = TopicProduceData::default()
-            .with_name(topic_name(&self.plan.topic))
-            .with_partition_data(vec![data]);
-        let request = ProduceRequest::default()
-            .with_transactional_id(Some(self.id()))
-            .with_acks(-1)
-            .with_timeout_ms(self.plan.connection.timeout_ms())
-            .with_topic_data(vec![topic]);
+        let timeout_ms = self.plan.connection.timeout_ms();
+        let request = produce_request(&self.plan.topic, index, batch.finish()?, timeout_ms)
+            .with_transactional_id(Some(self.id()));
         let offset = self.call(leader, &request, VERSION_WITH_NAMES, |response| {
-            let result = response.responses.first()?.partition_responses.first()?;
-            Some((result.error_code, result.base_offset))
+            produced_in(response).map(|result| (result.error_code, result.base_offset))
         })?;
         self.notes.record(RestoreEvent::Acked(serial, offset));
         Ok(offset)

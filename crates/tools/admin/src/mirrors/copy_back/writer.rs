@@ -2,19 +2,14 @@
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
+use client::{PRODUCE_WITH_NAMES, produce_request, produced_in};
 use mirror::copy_back::sequence_at;
 use records::{BatchBuilder, Committed, Record};
 use types::{ErrorCode, Offset, ProducerEpoch, ProducerId};
-use wire::messages::ProduceRequest;
-use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use crate::error_advice::{accepted, is_refused_with};
 use crate::groups::TopicPartition;
-use crate::message_fields::topic_name;
 use crate::mirrors::side::{Side, subject};
-
-/// The newest version of Produce that names topics.
-const VERSION_WITH_NAMES: i16 = 12;
 
 #[derive(Debug)]
 pub(super) struct Writer<'a> {
@@ -54,22 +49,10 @@ impl Writer<'_> {
     }
 
     async fn send(&mut self, records: &[Committed]) -> Result<()> {
-        let data = PartitionProduceData::default()
-            .with_index(self.place.1)
-            .with_records(Some(self.batch(records)?));
-        let topic = TopicProduceData::default()
-            .with_name(topic_name(&self.place.0))
-            .with_partition_data(vec![data]);
-        let request = ProduceRequest::default()
-            .with_acks(-1)
-            .with_timeout_ms(self.source.timeout_ms)
-            .with_topic_data(vec![topic]);
+        let (topic, partition) = self.place;
+        let request = produce_request(topic, *partition, self.batch(records)?, self.source.timeout_ms);
         let answer = self.source.at_leader(self.place, async |brokers, leader| {
-            let topics = brokers
-                .call_up_to(leader, &request, VERSION_WITH_NAMES)
-                .await?
-                .responses;
-            let found = topics.into_iter().flat_map(|topic| topic.partition_responses).next();
+            let found = produced_in(brokers.call_up_to(leader, &request, PRODUCE_WITH_NAMES).await?);
             let found = found.context("the response lacks the partition")?;
             accepted("writing", found.error_code, found.error_message.as_deref())?;
             Ok(found)
