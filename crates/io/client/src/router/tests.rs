@@ -1,16 +1,22 @@
+use std::sync::Arc;
+use std::time::Duration;
+
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::io::{DuplexStream, duplex};
 use tokio::time::{Instant, timeout};
+use types::ErrorCode;
 use wire::messages::api_versions_response::ApiVersion;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{
     ApiVersionsResponse, DescribeClusterResponse, FindCoordinatorResponse, MetadataRequest, MetadataResponse,
 };
-use wire::{CUT_OFF_TAG, FrameReader, decode_header, encode_response, write_frame};
+use wire::{ApiKey, CUT_OFF_TAG, FrameReader, decode_header, encode_response, write_frame};
 
 use super::any_broker::ASK_NEXT_AFTER;
 use super::*;
-use crate::str_bytes;
+use crate::{Call, Client, ClientError, Connector, Dialer, Dialing, Reply, str_bytes};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
