@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use admin::output::{Output, note, or_dash, table};
+use admin::output::{Output, note, table};
+use admin::words::or_dash;
 use anyhow::Result;
 use bucket::catalogue::PointName;
 use bucket::{Bucket, load};

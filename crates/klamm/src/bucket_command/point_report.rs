@@ -2,8 +2,8 @@
 
 use admin::cluster::is_point_late;
 use admin::mirrors::{bytes_text, counted, seconds_text, some_names};
-use admin::output::or_dash;
 use admin::progress::Progress;
+use admin::words::or_dash;
 use bucket::catalogue::{self, NeededObject, PointCheck, PointName, SealError};
 use bucket::{Bucket, BucketError, load};
 use config::security::Secret;

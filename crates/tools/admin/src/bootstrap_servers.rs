@@ -16,7 +16,7 @@ pub(crate) fn addresses(list: &str) -> Vec<String> {
 }
 
 /// Whether two lists have a server in common, and so name one cluster.
-pub(crate) fn share_an_address(one: &str, other: &str) -> bool {
+pub fn share_an_address(one: &str, other: &str) -> bool {
     let [one, other] = [one, other].map(|list| {
         let plain = |address: String| address.to_lowercase().replace("localhost:", "127.0.0.1:");
         Vec::from_iter(addresses(list).into_iter().map(plain))

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use config::{Properties, ProviderSources, resolve_providers};
 
-use crate::output::note;
+use crate::notices::note;
 use crate::text_files::{read_properties, read_properties_text};
 
 /// Reads a properties file and replaces its variables, as Kafka's clients do.

@@ -10,20 +10,22 @@ use config::security::ClientSecurity;
 use crate::client_properties::{Machine, read_client_properties};
 use crate::command_line::ANY_FILE;
 use crate::explain::explain;
-use crate::output::note;
+use crate::notices::note;
 use crate::schemas::is_registry_key;
 
 /// The environment variable that names the properties file if `--command-config` isn't given.
-pub(crate) const VARIABLE: &str = "KLAMM_COMMAND_CONFIG";
-const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
+pub const VARIABLE: &str = "KLAMM_COMMAND_CONFIG";
+pub(crate) const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
 
 /// The TLS and SASL settings and the bootstrap servers from a `--command-config` file.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct CommandConfig {
+pub struct CommandConfig {
     pub(crate) connector: Connector,
     pub(crate) security: Box<ClientSecurity>,
-    pub(crate) bootstrap: Option<String>,
-    pub(crate) properties: Properties,
+    /// `bootstrap.servers`.
+    pub bootstrap: Option<String>,
+    /// All properties, with their placeholders replaced.
+    pub properties: Properties,
     /// The value of `--command-config` for printed commands.
     pub(crate) file: Option<Box<str>>,
     /// Whether an option has named the registry, so that the file or profile doesn't lead to it.
@@ -55,7 +57,7 @@ fn lasting_name(file: &str) -> String {
 
 impl CommandConfig {
     /// Checks the properties. Loads the key store, the trust store, and the JAAS file that `KAFKA_OPTS` names.
-    pub(crate) fn of(properties: &Properties) -> Result<Self> {
+    pub fn of(properties: &Properties) -> Result<Self> {
         let (security, warnings) = ClientSecurity::with_sources(properties, &Machine)?;
         for warning in warnings {
             note(&format!("warning: {warning}"));
@@ -73,7 +75,7 @@ impl CommandConfig {
     }
 
     /// Reads the file that `--command-config` names in Klamm's own commands. An empty name means PLAINTEXT.
-    pub(crate) fn parse(file: &str) -> Result<Self, String> {
+    pub fn parse(file: &str) -> Result<Self, String> {
         let named = |config| Self {
             file: Some(lasting_name(file).into()),
             ..config

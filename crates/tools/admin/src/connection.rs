@@ -12,7 +12,6 @@ use config::Properties;
 use config::security::ClientSecurity;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
-use rdkafka::{ClientConfig, ClientContext};
 use wire::ApiKey;
 use wire::protocol::Request;
 
@@ -21,14 +20,13 @@ use super::command_config::{self, CommandConfig};
 use super::command_line::{HasTarget, Target};
 use super::controllers::{USE_A_BROKER, call_error, find_active};
 use super::error_advice::CONNECT_ADVICE;
-use super::relay::{self, LibrdkafkaClient, OnRefusal};
 use super::schemas::{Registry, URL, registry_properties};
 
 /// The bootstrap server to use if the user names none.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 
 /// The environment variable for the bootstrap servers. `--bootstrap-server` overrides it.
-pub(crate) const BOOTSTRAP_VARIABLE: &str = "KLAMM_BOOTSTRAP";
+pub const BOOTSTRAP_VARIABLE: &str = "KLAMM_BOOTSTRAP";
 
 /// The `client.id` of the tools.
 pub const CLIENT_ID: &str = "klamm-cli";
@@ -36,6 +34,17 @@ pub const CLIENT_ID: &str = "klamm-cli";
 /// The timeout field of a request is this much shorter than the client's own timeout. So the broker's timeout error
 /// arrives before the client gives up.
 const ANSWER_MARGIN_MS: u32 = 1_000;
+
+/// What to do when a login or certificate is rejected. librdkafka itself sees only a closed connection, and would retry
+/// forever.
+#[derive(Debug, Clone, Copy, Default)]
+pub enum OnRefusal {
+    /// Print the error and end the process with exit code 1.
+    #[default]
+    Exit,
+    /// Print the first error as a warning.
+    Warn,
+}
 
 /// The bootstrap servers, the timeout and the security of a command.
 #[derive(Debug, Clone)]
@@ -138,7 +147,7 @@ impl Connection {
             .unwrap_or_default()
     }
 
-    /// Sets how the clients from [`Self::create`] react to a refused login or certificate.
+    /// Sets how a command's producers and consumers react to a refused login or certificate.
     pub fn on_refusal(self, on_refusal: OnRefusal) -> Self {
         Self { on_refusal, ..self }
     }
@@ -151,13 +160,9 @@ impl Connection {
             .unwrap_or_default()
     }
 
-    /// Creates a librdkafka client with the command's TLS and SASL settings.
-    pub fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
-        &self,
-        config: &ClientConfig,
-        context: C,
-    ) -> Result<T> {
-        relay::create(&self.connector(), self.on_refusal, config, context)
+    /// What [`Self::on_refusal`] has set.
+    pub fn reaction_to_refusal(&self) -> OnRefusal {
+        self.on_refusal
     }
 
     /// Whether `--bootstrap-server`, `KLAMM_BOOTSTRAP` or `--profile` names the cluster.
@@ -378,7 +383,10 @@ mod tests {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let connection = Connection::to(listener.local_addr().unwrap().to_string(), Duration::from_secs(60));
         let server = std::thread::spawn(move || drop(listener.accept()));
-        let runtime = crate::program::runtime().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
         let error = runtime.block_on(connection.connect()).unwrap_err().to_string();
         assert!(!error.contains(CONNECT_ADVICE), "{error}");
         server.join().unwrap();

@@ -7,21 +7,18 @@
 //! password never goes to another cluster, and a script with `-b` does the same for every user.
 
 use std::env::var_os;
-use std::ops::Deref;
+use std::ops::{Deref, DerefMut};
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
 use crate::advice;
-use crate::bootstrap_servers::share_an_address;
 use crate::command_config::{self, CommandConfig};
-use crate::command_line::ANY_FILE;
+use crate::command_line::{HasTarget, Target};
 use crate::connection::{BOOTSTRAP_VARIABLE, Connection};
 use crate::explain::explain;
-use crate::profiles::{self, Profiles, SERVERS};
-use crate::relay::OnRefusal;
-use crate::schemas::{URL, is_registry_key, name_registry, registry_properties};
+use crate::profiles::{self, Profiles};
 use crate::size::parse_milliseconds;
 
 // A script may append these options to a printed command that has them already. The last one counts.
@@ -61,7 +58,6 @@ impl ConnectionOptions {
         let in_file = self.command_config.as_ref().and_then(|file| file.bootstrap.as_deref());
         let given = self.bootstrap_server.as_deref().or(variable);
         let address = given.filter(|text| !text.trim().is_empty()).or(in_file);
-        let has_named_profile = self.profile.as_ref().is_some_and(|name| !name.is_empty());
         let selected = match self.profile.clone() {
             Some(name) if name.is_empty() => None,
             Some(name) => Some((profiles()?, name)),
@@ -72,81 +68,47 @@ impl ConnectionOptions {
                 Err(_) => None,
             },
         };
-        let mut connection = Connection {
-            bootstrap_server: self.bootstrap_server.clone(),
-            timeout: self.timeout,
-            dialer: std::sync::Arc::new(client::TcpDialer),
-            command_config: self.command_config.clone(),
-            on_refusal: OnRefusal::default(),
-            has_named_profile,
-            profile: self.profile.map(Box::from),
-            is_pinned: false,
-            is_to_controllers: false,
-        };
+        let connection = Connection::from_options(
+            self.bootstrap_server.clone(),
+            self.timeout,
+            self.command_config.clone(),
+            self.profile,
+        );
         let Some((profiles, name)) = selected else {
             return Ok(connection);
         };
         let properties = profiles.read(&name)?;
-        let mut config = match connection.command_config.take() {
-            Some(given) => given,
-            None => CommandConfig::of(&properties).with_context(|| format!("profile {name}"))?,
-        };
-        let is_its_cluster = address.is_none_or(|it| share_an_address(it, properties.get(SERVERS).unwrap_or_default()));
-        if config.properties.get(URL).is_none() && is_its_cluster {
-            let given = std::mem::replace(&mut config.properties, registry_properties(&properties));
-            config.properties.merge(given);
-        }
-        config.bootstrap = config
-            .bootstrap
-            .or_else(|| Some(properties.get(SERVERS)?.trim().to_owned()));
-        connection.profile = Some(name.into());
-        connection.command_config = Some(config);
-        Ok(connection)
+        connection.with_profile(&name, &properties, address)
     }
 }
 
-impl Connection {
-    /// Takes the settings for TLS, SASL and the registry out of the properties of `-X`. They override those of `--command-config`.
-    pub fn take_security(&mut self, properties: &mut Vec<(String, String)>) -> Result<()> {
-        // librdkafka goes there, so the command's own requests must, too.
-        if let Some((_, servers)) = properties
-            .iter()
-            .rfind(|(key, _)| key == SERVERS || key == "metadata.broker.list")
-        {
-            self.bootstrap_server = Some(servers.clone());
-            advice::refer_to(self);
-        }
-        let is_security = |key: &str| is_registry_key(key) || (key != SERVERS && command_config::reads(key));
-        if !properties.iter().any(|(key, _)| is_security(key)) {
-            return Ok(());
-        }
-        let mut before = self.command_config.clone().unwrap_or_default();
-        let mut merged = before.properties;
-        if let Some((_, urls)) = properties.iter().rfind(|(key, _)| key == URL) {
-            name_registry(&mut merged, urls).context(URL)?;
-            before.has_registry_option = true;
-        }
-        for (key, value) in properties.extract_if(.., |(key, _)| is_security(key)) {
-            if !is_registry_key(&key) {
-                // The value may be a secret, so printed commands can't repeat it.
-                before.file = Some(ANY_FILE.into());
-            }
-            merged.set(key, value);
-        }
-        self.command_config = Some(CommandConfig {
-            bootstrap: before.bootstrap,
-            file: before.file,
-            has_registry_option: before.has_registry_option,
-            ..CommandConfig::of(&merged).context("-X")?
-        });
-        advice::refer_to(self);
-        Ok(())
+/// The options that name a cluster, parsed into the connection to it.
+#[derive(Debug)]
+pub struct ConnectionArgs(Connection);
+
+impl Deref for ConnectionArgs {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        &self.0
     }
 }
 
-impl FromArgMatches for Connection {
+impl DerefMut for ConnectionArgs {
+    fn deref_mut(&mut self) -> &mut Connection {
+        &mut self.0
+    }
+}
+
+impl HasTarget for ConnectionArgs {
+    fn target(&self) -> Target {
+        self.0.target()
+    }
+}
+
+impl FromArgMatches for ConnectionArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        ConnectionOptions::from_arg_matches(matches)?.connection()
+        ConnectionOptions::from_arg_matches(matches)?.connection().map(Self)
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -155,7 +117,7 @@ impl FromArgMatches for Connection {
     }
 }
 
-impl Args for Connection {
+impl Args for ConnectionArgs {
     fn augment_args(command: Command) -> Command {
         ConnectionOptions::augment_args(command)
     }
@@ -216,11 +178,11 @@ impl FromArgMatches for BrokerOrController {
 
 impl Args for BrokerOrController {
     fn augment_args(command: Command) -> Command {
-        Connection::augment_args(command.arg(Self::option()))
+        ConnectionArgs::augment_args(command.arg(Self::option()))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
-        Connection::augment_args_for_update(command.arg(Self::option()))
+        ConnectionArgs::augment_args_for_update(command.arg(Self::option()))
     }
 }
 
@@ -252,19 +214,16 @@ mod tests {
         options.resolve(variable, || Ok(profiles))
     }
 
-    /// The address of the profile in use, and whether the connection logs in.
-    fn facts(connection: &Connection) -> (Option<&str>, bool) {
-        let address = connection
-            .command_config
-            .as_ref()
-            .and_then(|it| it.bootstrap.as_deref());
-        (address, !connection.connector().is_plaintext())
+    /// The profile in use, and whether the connection logs in.
+    fn facts(connection: &Connection) -> (Option<String>, bool) {
+        let target = connection.target();
+        (target.profile.filter(|name| !name.is_empty()), target.is_secured)
     }
 
     #[test]
     fn the_chosen_profile_applies_only_if_nothing_names_an_address() {
         let chosen = resolved(None, None, None).unwrap();
-        assert_eq!(facts(&chosen), (Some("prod:1"), true));
+        assert_eq!(facts(&chosen), (Some("prod".to_owned()), true));
         for (option, variable, profile) in [
             (Some("x:1"), None, None),
             (None, Some("x:1"), None),
@@ -278,7 +237,7 @@ mod tests {
     fn a_named_profile_supplies_what_the_options_leave_open() {
         assert_eq!(
             facts(&resolved(None, None, Some("test")).unwrap()),
-            (Some("test:1"), false)
+            (Some("test".to_owned()), false)
         );
         let redirected = resolved(Some("x:1"), None, Some("prod")).unwrap();
         assert_eq!((redirected.bootstrap().as_str(), facts(&redirected).1), ("x:1", true));
@@ -296,8 +255,8 @@ mod tests {
         assert_eq!(line(resolved(Some("x:1"), None, None).unwrap()), "klamm top -b x:1");
         let file = tempfile::NamedTempFile::with_prefix("my login").unwrap();
         let path = file.path().to_str().unwrap();
-        let mut connection = resolved(Some("x:1"), None, Some("")).unwrap();
-        connection.command_config = Some(CommandConfig::parse(path).unwrap());
+        let config = Some(CommandConfig::parse(path).unwrap());
+        let connection = Connection::from_options(Some("x:1".to_owned()), 1, config, Some(String::new()));
         assert_eq!(
             line(connection),
             format!("klamm top -b x:1 --profile= --command-config '{path}'")
@@ -306,11 +265,12 @@ mod tests {
 
     #[test]
     fn security_properties_configure_the_connection_and_the_others_stay() {
-        let mut connection = resolved(None, None, Some("test")).unwrap();
+        let mut connection = resolved(Some(""), None, Some("test")).unwrap();
         let lines = LOGIN.lines().chain(["linger.ms=1"]);
         let mut properties = lines.map(|line| crate::pair::parse_pair(line).unwrap()).collect();
         connection.take_security(&mut properties).unwrap();
-        assert_eq!(facts(&connection), (Some("test:1"), true));
+        assert_eq!(facts(&connection), (Some("test".to_owned()), true));
+        assert_eq!(connection.bootstrap(), "test:1");
         assert_eq!(properties, [("linger.ms".to_owned(), "1".to_owned())]);
     }
 }

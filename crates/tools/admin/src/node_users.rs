@@ -10,8 +10,9 @@ use wire::messages::describe_user_scram_credentials_response::DescribeUserScramC
 
 use crate::brokers::Brokers;
 use crate::connection::Connection;
-use crate::output::{join_ids, note};
+use crate::notices::note;
 use crate::printable::printable;
+use crate::words::join_ids;
 
 /// Says what breaks if these credentials of the user change. `None` if no running broker reports that it uses them.
 pub async fn harm_to_nodes(connection: &Connection, name: &str, changed: &[ScramMechanism]) -> Result<Option<String>> {

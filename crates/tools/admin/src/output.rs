@@ -100,20 +100,6 @@ fn table_of(header: &[&str], rows: &mut dyn Iterator<Item = Vec<String>>) -> Str
     table.trim_fmt()
 }
 
-/// A table cell with the value, or `-` if there is none.
-pub fn or_dash<T: ToString>(value: Option<T>) -> String {
-    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
-}
-
-/// Joins ids with commas, as in `1,2,3`. Returns `-` for an empty list.
-pub fn join_ids(ids: &[i32]) -> String {
-    if ids.is_empty() {
-        "-".to_owned()
-    } else {
-        ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -122,8 +108,6 @@ mod tests {
     fn tables_are_columns_without_borders() {
         let text = table(&["topic", "partitions"], [vec!["orders".to_owned(), "3".to_owned()]]);
         assert_eq!(text, "TOPIC   PARTITIONS\norders  3");
-        assert_eq!(join_ids(&[]), "-");
-        assert_eq!(join_ids(&[3, 1]), "3,1");
     }
 
     #[test]

@@ -6,11 +6,12 @@
 use std::fmt;
 use std::time::UNIX_EPOCH;
 
-use chrono::{DateTime, Datelike as _, FixedOffset, NaiveDateTime, SecondsFormat};
+use chrono::{DateTime, Datelike as _, FixedOffset, NaiveDateTime};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use crate::duration::parse_duration;
+use crate::words::utc_text;
 
 /// Smaller numbers are in the first days of 1970. They are more likely an age without its unit, an offset or a date.
 pub const SMALL_NUMBERS_END: i64 = 1_000_000_000;
@@ -22,15 +23,6 @@ const EXPECTED: &str = "expected an age as in 10m, a time as in 15:00 or 2026-01
 /// Parses a point in time to milliseconds since 1970. A time without a zone is in UTC, on every machine.
 pub fn parse_time(text: &str) -> Result<i64, String> {
     Zone::UTC.parse_time(text)
-}
-
-/// A time as in `2026-01-31T12:00:00Z`, which the parser reads back.
-pub fn utc_text(ms: i64) -> String {
-    let time = DateTime::from_timestamp_millis(ms);
-    time.map_or_else(
-        || ms.to_string(),
-        |time| time.to_rfc3339_opts(SecondsFormat::AutoSi, true),
-    )
 }
 
 /// The zone of the times that name none.

@@ -6,6 +6,16 @@ use std::os::fd::AsFd as _;
 use anyhow::Context as _;
 use tokio::runtime::Runtime;
 
+use crate::output::note;
+use crate::{advice, notices};
+
+/// Declares that this process runs one command. The notes of procedures then go to standard error, and messages name
+/// the command's cluster.
+pub fn begin() {
+    advice::enable();
+    notices::listen(note);
+}
+
 /// Creates a single-threaded runtime. It starts faster than a multi-threaded one and is enough for a command.
 pub fn runtime() -> anyhow::Result<Runtime> {
     tokio::runtime::Builder::new_current_thread()

@@ -4,9 +4,10 @@
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
-use indicatif::{HumanCount, ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::advice::completed;
+use crate::notices::Gauge;
 use crate::printable::printable_lines;
 
 /// The time between two progress lines when standard error isn't a terminal.
@@ -83,6 +84,20 @@ impl Progress {
     }
 }
 
+impl Gauge for Progress {
+    fn start(&mut self) {
+        self.began = Instant::now();
+    }
+
+    fn advance(&mut self, done: f64, count: u64, describe: &dyn Fn(f64) -> String) {
+        self.show(done, count, describe);
+    }
+
+    fn finish(&mut self) {
+        self.clear();
+    }
+}
+
 /// Draws the progress bar as plain text, so that it also works in output that doesn't go to a terminal.
 fn bar(done: f64) -> String {
     // A run goes on after its planned time while it waits for answers.
@@ -91,20 +106,12 @@ fn bar(done: f64) -> String {
     format!("[{:<WIDTH$}] {:>3.0} %", "=".repeat(full), done * 100.0)
 }
 
-/// A number with a comma after every three digits.
-pub fn thousands(number: u64) -> String {
-    HumanCount(number).to_string()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn numbers_have_marks_and_bars_their_width() {
-        assert_eq!(thousands(0), "0");
-        assert_eq!(thousands(999), "999");
-        assert_eq!(thousands(1_234_567), "1,234,567");
+    fn a_bar_keeps_its_width() {
         assert_eq!(bar(0.5).len(), WIDTH + "[]  50 %".len());
         assert_eq!(bar(7.0), format!("[{}] 100 %", "=".repeat(WIDTH)));
     }

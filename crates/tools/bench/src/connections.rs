@@ -12,7 +12,7 @@ use admin::connection::CLIENT_ID;
 use admin::duration::parse_duration;
 use admin::file_limit::raise_file_limit;
 use admin::program::runtime;
-use admin::progress::thousands;
+use admin::words::thousands;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use client::{Client, PRODUCE_WITH_NAMES, produce_request};

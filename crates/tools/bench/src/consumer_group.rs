@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use admin::clients::Quiet;
+use admin::relay::CreateClient as _;
 use admin::stop_signal::StopSignal;
 use anyhow::{Result, bail};
 use parking_lot::Mutex;

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use admin::clients::Quiet;
 use admin::duration::parse_duration;
-use admin::progress::thousands;
 use admin::size::parse_record_size;
+use admin::words::thousands;
 use anyhow::{Result, bail};
 use clap::Args;
 use rdkafka::consumer::BaseConsumer;

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use admin::clients::Quiet;
 use admin::file_limit::raise_file_limit;
-use admin::progress::thousands;
 use admin::size::parse_record_size;
+use admin::words::thousands;
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use rdkafka::consumer::BaseConsumer;

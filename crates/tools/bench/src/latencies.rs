@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use admin::output::table;
-use admin::progress::thousands;
+use admin::words::thousands;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 

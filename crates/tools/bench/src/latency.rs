@@ -6,8 +6,8 @@
 use std::time::{Duration, Instant};
 
 use admin::duration::parse_duration;
-use admin::progress::thousands;
 use admin::size::parse_record_size;
+use admin::words::thousands;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;

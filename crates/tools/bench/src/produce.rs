@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use admin::clients::CODECS;
 use admin::output::table;
-use admin::progress::thousands;
 use admin::size::parse_record_size;
+use admin::words::thousands;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;

@@ -17,10 +17,10 @@ use admin::groups::{EARLIEST, LATEST, TopicPartition, alter_share_offsets, curre
 use admin::output::{note, table};
 use admin::pair::parse_pair;
 use admin::program::runtime;
-use admin::progress::thousands;
 use admin::share_consumer::{Ack, AckOutcome, AcquireMode, ShareConsumer, ShareOptions};
 use admin::size::parse_record_size;
 use admin::stop_signal::StopSignal;
+use admin::words::thousands;
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use futures::future::{join_all, try_join_all};

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use admin::clients::Quiet;
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};

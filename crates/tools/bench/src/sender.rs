@@ -7,6 +7,7 @@ use std::thread::Thread;
 use std::time::{Duration, Instant};
 
 use admin::clients::UnreachableNote;
+use admin::relay::CreateClient as _;
 use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, anyhow, bail};
 use parking_lot::Mutex;

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use admin::cluster_state::ClusterState;
 use admin::connection::{CLIENT_ID, Connection};
+use admin::connection_options::ConnectionArgs;
 use admin::output::{Output, note};
 use admin::pair::parse_pair;
 use admin::progress::Progress;
@@ -45,7 +46,7 @@ pub(super) struct Target {
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
     properties: Vec<(String, String)>,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     pub(super) output: Output,
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use admin::progress::thousands;
+use admin::words::thousands;
 use serde::Serialize;
 
 /// The throughput of a measurement.

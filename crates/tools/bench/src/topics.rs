@@ -7,7 +7,7 @@
 use std::time::Instant;
 
 use admin::output::table;
-use admin::progress::thousands;
+use admin::words::thousands;
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::cluster::{findings_in, inspection_request};
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::duration::parse_duration;
 use admin::error_advice::accepted;
 use admin::output::{Output, note};
@@ -44,7 +44,7 @@ pub struct PointArgs {
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = parse_duration)]
     wait: Duration,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
-use admin::output::{Output, or_dash, table, write_line};
+use admin::output::{Output, table, write_line};
 use admin::pair::parse_pair;
 use admin::profiles::{Profiles, SERVERS};
+use admin::words::or_dash;
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 use serde::Serialize;

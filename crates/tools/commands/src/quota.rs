@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::output::{Output, table};
 use admin::pair::parse_pair;
 use admin::quotas::{IP_QUOTAS, NameFilter, Quotas, USER_QUOTAS, alter_quotas, describe_quotas};
@@ -64,7 +64,7 @@ pub struct Target {
     #[arg(long, conflicts_with_all = ["user", "default_user", "client_id", "default_client_id", "ip"])]
     default_ip: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

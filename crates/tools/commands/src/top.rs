@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use admin::advice::completed;
 use admin::brokers::Brokers;
+use admin::choices::Choice as _;
 use admin::command_line::CommandLine;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::explain::explain;
 use admin::mirrors::bytes_text;
-use admin::output::{Output, join_ids, table, write_bytes, write_line};
+use admin::output::{Output, table, write_bytes, write_line};
 use admin::printable::printable;
 use admin::usage::{By, NO_USAGE, Order, UsageReport};
+use admin::words::join_ids;
 use anyhow::{Context as _, Result};
 use clap::Args;
 use metadata::proto::Usage;
@@ -27,10 +29,10 @@ const CLEAR: &str = "\x1b[H\x1b[J";
 #[derive(Debug, Args)]
 pub struct TopArgs {
     /// What a row stands for
-    #[arg(long, value_enum, default_value = "client")]
+    #[arg(long, value_parser = By::parser(), default_value = "client")]
     by: By,
     /// The column to sort by
-    #[arg(long, value_enum, default_value = "load")]
+    #[arg(long, value_parser = Order::parser(), default_value = "load")]
     sort: Order,
     /// Ask only this broker
     #[arg(long, value_name = "ID")]
@@ -42,7 +44,7 @@ pub struct TopArgs {
     #[arg(long)]
     once: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

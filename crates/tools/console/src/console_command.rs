@@ -4,10 +4,11 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 
 use admin::connection::{CLIENT_ID, Connection};
+use admin::connection_options::ConnectionArgs;
 use admin::file_limit::raise_file_limit;
 use admin::output::{note, write_line};
 use admin::program::runtime;
-use admin::schemas::RegistryOption;
+use admin::registry_option::RegistryOption;
 use admin::stop_signal::StopSignal;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -60,7 +61,7 @@ pub struct ConsoleArguments {
     #[command(flatten)]
     registry: RegistryOption,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
 }
 
 impl ConsoleArguments {

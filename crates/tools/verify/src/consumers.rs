@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use admin::relay::CreateClient as _;
 use anyhow::{Result, anyhow};
 use history::Event;
 use rdkafka::client::ClientContext;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use admin::output::{or_dash, table};
+use admin::output::table;
+use admin::words::or_dash;
 use history::{Gap, Phase, Timeline};
 use serde::Serialize;
 

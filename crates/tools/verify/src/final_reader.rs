@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, bail};
 use history::Event;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};

@@ -10,6 +10,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use admin::duration::deadline_in;
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result};
 use history::{CommitOutcome, Event};
 use rdkafka::client::ClientContext;

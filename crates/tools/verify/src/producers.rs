@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, anyhow};
 use history::{Event, Identity, Records};
 use rand::rngs::SmallRng;

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use admin::cluster_state::ClusterState;
 use admin::connection::Connection;
-use admin::progress::{Progress, thousands};
+use admin::progress::Progress;
 use admin::stop_signal::StopSignal;
+use admin::words::thousands;
 use anyhow::{Context as _, Result, bail};
 use history::{Event, ReaderKind};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use admin::progress::thousands;
+use admin::words::thousands;
 use history::{Move, Property, Timeline, Totals, Violations};
 use serde::Serialize;
 use types::Check;

@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::care::{Care, CareKind};
 use super::description::NodeDescription;
 use crate::mirrors::{bytes_text, seconds_text};
-use crate::output::join_ids;
+use crate::words::join_ids;
 
 /// A restore point is late after two intervals and this time. A change of leaders costs a point.
 const POINT_PATIENCE_MS: u64 = 60_000;

@@ -18,8 +18,8 @@ use super::placement::care_for_placement;
 use super::set_aside::care_for_set_aside;
 use super::stuck_replicas::stuck_replicas;
 use crate::balance::BrokerBalance;
-use crate::output::join_ids;
 use crate::quorum::{QuorumReplica, QuorumRole};
+use crate::words::join_ids;
 
 /// The maximum number of partitions to name in a problem's text. The JSON output has the full lists in separate fields.
 const NAMED: usize = 5;

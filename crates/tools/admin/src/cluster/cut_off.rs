@@ -2,7 +2,7 @@
 
 use super::care::{Care, CareKind};
 use super::description::NodeDescription;
-use crate::output::join_ids;
+use crate::words::join_ids;
 
 const RECOVER: &str = "start the controllers that are down, or repair the network paths to them; if a majority is lost for \
                        good, run `klamm quorum recover --data DIR` on a stopped survivor";

@@ -7,7 +7,7 @@ use types::shell;
 
 use super::care::{Care, CareKind};
 use super::description::NodeDescription;
-use crate::output::join_ids;
+use crate::words::join_ids;
 
 /// One problem for each topic and each user, however many brokers report it.
 pub(super) fn care_for_missing_parts(nodes: &[NodeDescription]) -> Vec<Care> {

@@ -7,9 +7,9 @@ use super::description::{ClusterDescription, LogDirHealth, LogDirState, NodeDesc
 use crate::balance::BrokerBalance;
 use crate::groups::TopicPartition;
 use crate::mirrors::bytes_text;
-use crate::output::join_ids;
 use crate::partitions::Reassignment;
 use crate::topics::TopicDescription;
+use crate::words::join_ids;
 
 /// The default size of a segment. Retention frees no less at a time.
 const SEGMENT_BYTES: u64 = 1 << 30;

@@ -13,10 +13,10 @@ use super::description::NodeDescription;
 use super::findings::ask_findings;
 use super::view::View;
 use crate::connection::{Cluster, Connection};
-use crate::output::join_ids;
 use crate::printable::printable;
 use crate::quorum::QuorumReplica;
 use crate::topics::TopicDescription;
+use crate::words::join_ids;
 
 /// Whether a node can be stopped, and what would be at risk.
 #[derive(Debug, Serialize)]

@@ -7,7 +7,7 @@ use types::shell;
 use super::care::{Care, CareKind};
 use super::description::ClusterDescription;
 use super::{AsideLog, distinct};
-use crate::output::join_ids;
+use crate::words::join_ids;
 
 /// With more topics than this, one problem stands for all of them.
 const TOPICS_MAX: usize = 10;

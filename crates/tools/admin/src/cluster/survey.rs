@@ -13,7 +13,7 @@ use super::cut_off::cut_off_broker;
 use super::description::{NodeDescription, describe_brokers, is_leaderless};
 use crate::brokers::describe_cluster;
 use crate::connection::{Cluster, Connection};
-use crate::output::note;
+use crate::notices::note;
 use crate::quorum::{QuorumDescription, describe_quorum};
 
 /// A broker of Klamm searches this long for the active controller.

@@ -13,8 +13,8 @@ use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 use crate::brokers::Brokers;
 use crate::connection::Cluster;
 use crate::error_advice::accepted;
-use crate::output::join_ids;
 use crate::quorum::quorum_request;
+use crate::words::join_ids;
 
 /// The progress of a rolling upgrade: the formats that the cluster writes, and those that its nodes support.
 #[derive(Debug, Serialize)]

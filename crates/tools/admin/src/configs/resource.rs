@@ -1,22 +1,16 @@
 //! Kafka's config resources: the topic, broker, group or client metrics subscription that a configuration belongs to.
 
-use clap::ValueEnum;
-
 /// The type of a config resource. Kafka's type for broker loggers is left out, because it sets log4j levels and Klamm
 /// has no log4j.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ResourceType {
     /// A topic.
-    #[value(alias = "topics")]
     Topic,
     /// One broker, or all of them.
-    #[value(alias = "brokers")]
     Broker,
     /// A group of any type.
-    #[value(alias = "groups")]
     Group,
     /// A subscription to client metrics (KIP-714).
-    #[value(alias = "client-metric")]
     ClientMetrics,
 }
 

@@ -14,7 +14,7 @@ use super::queue_settings::QueueSettings;
 use super::share::{InFlight, share_windows};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
-use crate::output::or_dash;
+use crate::words::or_dash;
 
 /// The state of a record that a member holds.
 pub const ACQUIRED: &str = "acquired";

@@ -15,8 +15,8 @@ use super::saved::{saved_groups, saved_offsets};
 use super::undo::{Chosen, UndoPlan};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
-use crate::point_in_time::utc_text;
 use crate::topics::PlannedGroup;
+use crate::words::utc_text;
 
 /// A group that had offsets in the undeleted topic.
 #[derive(Debug, Clone, Serialize)]

@@ -26,7 +26,7 @@ use super::retry::ensure_coordinator_ready;
 use crate::brokers::Brokers;
 use crate::error_advice::{accepted, refusal};
 use crate::message_fields::{group_id, topic_name};
-use crate::output::note;
+use crate::notices::note;
 
 /// How far a share group is in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

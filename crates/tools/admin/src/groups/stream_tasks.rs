@@ -7,7 +7,7 @@ use wire::messages::streams_group_describe_response::{DescribedGroup, Member, Ta
 
 use super::offsets::TopicPartition;
 use crate::connection::host_port;
-use crate::output::or_dash;
+use crate::words::or_dash;
 
 /// What only a streams group has.
 #[derive(Debug, Default, Serialize)]

@@ -19,7 +19,7 @@ use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
 use crate::message_fields::str_bytes;
 use crate::mirrors::counted;
-use crate::point_in_time::utc_text;
+use crate::words::utc_text;
 
 /// The copy to commit in each partition.
 pub(super) type Chosen = BTreeMap<TopicPartition, SavedOffset>;

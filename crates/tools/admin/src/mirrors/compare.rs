@@ -12,7 +12,7 @@ use super::side::{Sides, subject};
 use super::{Finding, MirrorStatus, Severity, State, bytes_text};
 use crate::error_advice::is_refused_with;
 use crate::groups::TopicPartition;
-use crate::progress::Progress;
+use crate::notices::Gauge;
 
 /// The keys of one pass over a compacted partition. Each takes 57 bytes in the table.
 const KEYS_MAX: usize = 800_000;
@@ -35,7 +35,7 @@ struct Comparison<'a> {
     sides: &'a mut Sides,
     compared: Compared,
     bytes_expected: u64,
-    progress: Progress,
+    progress: &'a mut dyn Gauge,
 }
 
 /// Compares the mirror's partitions one after the other, and adds a finding for each that differs.
@@ -43,12 +43,14 @@ pub async fn compare_records(
     sides: &mut Sides,
     mirror: &MirrorStatus,
     findings: &mut Vec<Finding>,
+    progress: &mut dyn Gauge,
 ) -> Result<Compared> {
+    progress.start();
     let mut comparison = Comparison {
         sides,
         compared: Compared::default(),
         bytes_expected: mirror.totals.bytes_copied.max(1),
-        progress: Progress::begin(),
+        progress,
     };
     for topic in &mirror.topics {
         for index in 0..topic.partition_count.cast_signed() {
@@ -80,7 +82,7 @@ pub async fn compare_records(
             }
         }
     }
-    comparison.progress.clear();
+    comparison.progress.finish();
     Ok(comparison.compared)
 }
 
@@ -123,7 +125,7 @@ impl Comparison<'_> {
             }
             let bytes = self.compared.bytes;
             self.progress
-                .show((bytes as f64 / self.bytes_expected as f64).min(1.0), bytes, |rate| {
+                .advance((bytes as f64 / self.bytes_expected as f64).min(1.0), bytes, &|rate| {
                     format!("{} compared, {}/s", bytes_text(bytes), bytes_text(rate as u64))
                 });
         }

@@ -9,25 +9,15 @@ use super::mirrors_by_topic;
 use crate::brokers::Brokers;
 use crate::connection::Connection;
 use crate::groups::{SHARE, committed_offsets, listed_groups, start_offsets};
-use crate::output::table;
 
-/// A warning with the groups' offsets in those of `names` that a mirror copies. `None` if there are none.
-pub async fn offsets_lost_with(connection: &Connection, names: &[String]) -> Option<String> {
+/// The group, partition and offset of each commit in those of `names` that a mirror copies. `None` without such topics.
+pub async fn offsets_lost_with(connection: &Connection, names: &[String]) -> Option<Result<Vec<[String; 3]>>> {
     let mirrored = mirrors_by_topic(connection).await.into_keys();
     let topics: BTreeSet<String> = mirrored.filter(|topic| names.contains(topic)).collect();
     if topics.is_empty() {
         return None;
     }
-    let offsets = match offsets_in(connection, &topics).await {
-        Ok(rows) if rows.is_empty() => return None,
-        Ok(rows) => table(&["group", "partition", "offset"], rows),
-        Err(error) => format!("couldn't read the offsets: {error:#}"),
-    };
-    Some(format!(
-        "warning: the groups' offsets are deleted with a mirrored topic, and its new copy gets those of the source.\n\
-         Stop the groups that have moved here. After the copy, set their offsets with `klamm group reset-offsets`.\n\
-         {offsets}"
-    ))
+    Some(offsets_in(connection, &topics).await)
 }
 
 async fn offsets_in(connection: &Connection, topics: &BTreeSet<String>) -> Result<Vec<[String; 3]>> {

@@ -5,7 +5,7 @@ use config::security::{ClientSecurity, OAuthLogin, SaslLogin, TlsConfig, TokenSo
 use metadata::proto::MirrorSetting;
 use tls::PemStores;
 
-use crate::output::note;
+use crate::notices::note;
 
 type Pairs = Vec<(String, String)>;
 

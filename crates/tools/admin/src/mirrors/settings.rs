@@ -13,7 +13,7 @@ use crate::bootstrap_servers::addresses;
 use crate::client_properties::read_client_properties;
 use crate::command_config::{self, CommandConfig};
 use crate::connection::Connection;
-use crate::output::note;
+use crate::notices::note;
 
 const SERVERS: &str = "bootstrap.servers";
 const PROTOCOL: &str = "security.protocol";

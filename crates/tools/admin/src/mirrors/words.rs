@@ -2,7 +2,7 @@
 
 use indicatif::HumanBytes;
 
-use crate::progress::thousands;
+use crate::words::thousands;
 
 /// The names that a list shows. It counts the others.
 const NAMES_SHOWN: usize = 5;

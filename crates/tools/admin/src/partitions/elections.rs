@@ -1,7 +1,6 @@
 //! ElectLeaders: elects leaders for some or all partitions.
 
 use anyhow::{Error, Result};
-use clap::ValueEnum;
 use client::by_topic;
 use types::ErrorCode;
 use wire::messages::ElectLeadersRequest;
@@ -12,7 +11,7 @@ use crate::error_advice::{accepted, is_refused_with, refusal};
 use crate::groups::TopicPartition;
 
 /// The type of an election.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ElectionType {
     /// Elect the preferred replica, if it is in sync.
     Preferred,

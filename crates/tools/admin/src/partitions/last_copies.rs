@@ -12,7 +12,7 @@ use crate::brokers::metadata_request;
 use crate::cluster::ask_findings;
 use crate::connection::Connection;
 use crate::groups::TopicPartition;
-use crate::output::join_ids;
+use crate::words::join_ids;
 
 /// The refused ones among `targets`. `None` if there is nothing to check, or the cluster doesn't tell.
 pub(super) async fn refusals(

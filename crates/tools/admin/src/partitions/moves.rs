@@ -6,9 +6,10 @@
 //! topic deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Error, Result, anyhow};
+use tokio::time::Instant;
 use wire::messages::AlterPartitionReassignmentsRequest;
 
 use super::last_copies;
@@ -17,8 +18,8 @@ use super::replicas_of;
 use crate::brokers::{Brokers, metadata_request};
 use crate::connection::Connection;
 use crate::groups::TopicPartition;
-use crate::output::join_ids;
-use crate::progress::Progress;
+use crate::notices::Gauge;
+use crate::words::join_ids;
 
 /// The pause between two checks of the running reassignments.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -58,9 +59,14 @@ pub struct Moved {
 
 /// Starts the reassignments and waits until they finish or the deadline passes. Running reassignments continue after
 /// the deadline.
-pub async fn carry_out(connection: &Connection, brokers: &mut Brokers, moves: Moves<'_>) -> Result<Moved> {
+pub async fn carry_out(
+    connection: &Connection,
+    brokers: &mut Brokers,
+    moves: Moves<'_>,
+    progress: &mut dyn Gauge,
+) -> Result<Moved> {
     let targets = moves.targets;
-    let mut progress = Progress::begin();
+    progress.start();
     let mut refused = last_copies::refusals(connection, targets).await.unwrap_or_default();
     refused.retain(|place, _| !moves.begun.contains(place));
     let mut waiting: Vec<&TopicPartition> = targets
@@ -97,7 +103,7 @@ pub async fn carry_out(connection: &Connection, brokers: &mut Brokers, moves: Mo
             break;
         }
         let done = under_way.done.len() + refused.len();
-        progress.show(done as f64 / targets.len() as f64, done as u64, |_| {
+        progress.advance(done as f64 / targets.len() as f64, done as u64, &|_| {
             format!("{done} of {} partitions have moved", targets.len())
         });
         if moves.deadline.is_some_and(|deadline| Instant::now() > deadline) {
@@ -107,7 +113,7 @@ pub async fn carry_out(connection: &Connection, brokers: &mut Brokers, moves: Mo
             tokio::time::sleep(PAUSE).await;
         }
     }
-    progress.clear();
+    progress.finish();
     let mut remaining: BTreeSet<TopicPartition> = under_way.places().into_iter().collect();
     remaining.extend(waiting.into_iter().cloned());
     Ok(Moved {

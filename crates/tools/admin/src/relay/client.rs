@@ -2,14 +2,14 @@
 //! adds TLS and SASL.
 
 use anyhow::{Context as _, Result, bail};
-use client::Connector;
 use rdkafka::client::{Client, ClientContext};
 use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext, StreamConsumer};
 use rdkafka::producer::{BaseProducer, Producer as _, ProducerContext, ThreadedProducer};
 
 use super::callback::create_relayed;
-use super::route::{OnRefusal, Route};
+use super::route::Route;
+use crate::connection::Connection;
 
 const REFUSED: &str = "librdkafka refuses this configuration";
 
@@ -34,33 +34,45 @@ librdkafka_client!(ThreadedProducer, ProducerContext);
 librdkafka_client!(BaseConsumer, ConsumerContext);
 librdkafka_client!(StreamConsumer, ConsumerContext);
 
-pub(crate) fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
-    connector: &Connector,
-    on_refusal: OnRefusal,
-    config: &ClientConfig,
-    context: C,
-) -> Result<T> {
-    let is_security = |key: &&str| {
-        ["security.", "sasl.", "ssl."]
-            .iter()
-            .any(|start| key.starts_with(start))
-    };
-    // Reject security properties before librdkafka does, because librdkafka's error message would show the value, which
-    // may be a password.
-    if let Some(key) = config.config_map().into_keys().find(is_security)
-        && (!connector.is_plaintext() || config.create_native_config().is_err())
-    {
-        bail!("{key} can't be passed to librdkafka: set TLS and SASL in the file of --command-config");
+/// Creates the librdkafka clients of a [`Connection`].
+pub trait CreateClient {
+    /// Creates a client with the command's TLS and SASL settings.
+    fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
+        &self,
+        config: &ClientConfig,
+        context: C,
+    ) -> Result<T>;
+}
+
+impl CreateClient for Connection {
+    fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
+        &self,
+        config: &ClientConfig,
+        context: C,
+    ) -> Result<T> {
+        let connector = self.connector();
+        let is_security = |key: &&str| {
+            ["security.", "sasl.", "ssl."]
+                .iter()
+                .any(|start| key.starts_with(start))
+        };
+        // Reject security properties before librdkafka does, because librdkafka's error message would show the value, which
+        // may be a password.
+        if let Some(key) = config.config_map().into_keys().find(is_security)
+            && (!connector.is_plaintext() || config.create_native_config().is_err())
+        {
+            bail!("{key} can't be passed to librdkafka: set TLS and SASL in the file of --command-config");
+        }
+        if connector.is_plaintext() {
+            return config.create_with_context(context).context(REFUSED);
+        }
+        let native = config.create_native_config().context(REFUSED)?;
+        let route = Route {
+            connector,
+            client_id: native.get("client.id")?,
+            has_acks: !native.get("request.required.acks").is_ok_and(|acks| acks == "0"),
+            on_refusal: self.reaction_to_refusal(),
+        };
+        create_relayed(config, context, route).context(REFUSED)
     }
-    if connector.is_plaintext() {
-        return config.create_with_context(context).context(REFUSED);
-    }
-    let native = config.create_native_config().context(REFUSED)?;
-    let route = Route {
-        connector: connector.clone(),
-        client_id: native.get("client.id")?,
-        has_acks: !native.get("request.required.acks").is_ok_and(|acks| acks == "0"),
-        on_refusal,
-    };
-    create_relayed(config, context, route).context(REFUSED)
 }

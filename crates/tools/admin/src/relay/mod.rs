@@ -13,6 +13,5 @@ mod client;
 mod forward;
 mod route;
 
-pub use client::LibrdkafkaClient;
-pub(crate) use client::create;
-pub use route::{OnRefusal, finish};
+pub use client::{CreateClient, LibrdkafkaClient};
+pub use route::finish;

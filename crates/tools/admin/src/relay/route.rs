@@ -15,6 +15,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
 use super::forward::{BUFFER_BYTES, Requests, forward_bytes};
+use crate::connection::OnRefusal;
 use crate::output::{note, report_error};
 
 /// The time limit to connect and log in. It equals the time that librdkafka waits for its first response.
@@ -29,17 +30,6 @@ static RUNTIME: LazyLock<io::Result<Runtime>> =
 /// The number of connected relays for producers with acks=0.
 static UNACKNOWLEDGED: Mutex<usize> = Mutex::new(0);
 static RELAY_ENDED: Condvar = Condvar::new();
-
-/// What to do when a login or certificate is rejected. librdkafka itself sees only a closed connection, and would retry
-/// forever.
-#[derive(Debug, Clone, Copy, Default)]
-pub enum OnRefusal {
-    /// Print the error and end the process with exit code 1.
-    #[default]
-    Exit,
-    /// Print the first error as a warning.
-    Warn,
-}
 
 /// The settings with which the relays of one librdkafka client connect to brokers.
 #[derive(Debug, Clone)]
@@ -68,8 +58,7 @@ impl Route {
             if let Err(error) = self.relay(ours, &address).await
                 && error.downcast_ref().is_some_and(ConnectError::is_refusal)
             {
-                self.on_refusal
-                    .react(&error.context(format!("cannot connect to {address}")));
+                self.react(&error.context(format!("cannot connect to {address}")));
             }
         });
         Ok(theirs)
@@ -117,15 +106,15 @@ async fn read_until_closed(client: &mut UnixStream, requests: &mut Vec<u8>) -> i
     std::future::pending().await
 }
 
-impl OnRefusal {
-    fn react(self, error: &Error) {
+impl Route {
+    fn react(&self, error: &Error) {
         static FIRST: Once = Once::new();
-        FIRST.call_once(|| match self {
-            Self::Exit => {
+        FIRST.call_once(|| match self.on_refusal {
+            OnRefusal::Exit => {
                 report_error(error);
                 std::process::exit(1);
             }
-            Self::Warn => note(&format!("warning: {error:#}")),
+            OnRefusal::Warn => note(&format!("warning: {error:#}")),
         });
     }
 }

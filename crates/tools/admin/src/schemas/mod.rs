@@ -1,6 +1,6 @@
 //! The client of any schema registry with Confluent's REST API.
 //!
-//! * `settings`: the option and the properties. `route`: the addresses, and the login that goes to them.
+//! * `settings`: the properties. `route`: the addresses, and the login that goes to them.
 //! * `registry`: one request. `subjects`: the requests of the API.
 //! * `decoder`: records as JSON, with a cache of schemas. `listing`: a schema in lines, and the difference of two.
 //! * `misfits`: the records that Klamm's brokers have found not to fit.
@@ -20,6 +20,6 @@ pub use listing::{Change, difference, lines_of};
 pub use misfits::{RecentMisfit, recent_misfits};
 pub use registry::{Registry, RegistryError};
 pub use route::NoRegistry;
-pub use settings::{RegistryOption, is_registry_key};
-pub(crate) use settings::{URL, name_registry, registry_properties};
+pub use settings::{URL, is_registry_key};
+pub(crate) use settings::{name_registry, registry_properties};
 pub use subjects::{Checked, Definition, LEVELS, Level, Reference, Summary, Version};

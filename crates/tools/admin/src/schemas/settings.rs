@@ -1,53 +1,22 @@
-//! `--registry`, and the properties of a registry's client under the names that Confluent's serializers use.
+//! The properties of a registry's client under the names that Confluent's serializers use.
 
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use clap::Args;
 use config::Properties;
 use config::security::{ClientSecurity, Secret, Setting, TlsConfig, TokenSource};
 use http_client::Uri;
 use oauth::Retriever;
 use percent_encoding::percent_decode_str;
 
-use crate::advice;
 use crate::client_properties::Machine;
-use crate::connection::Connection;
-use crate::output::note;
+use crate::notices::note;
 
 /// The key of the registry's addresses.
-pub(crate) const URL: &str = "schema.registry.url";
+pub const URL: &str = "schema.registry.url";
 const PREFIX: &str = "schema.registry.";
-
-/// The option that names a registry.
-#[derive(Debug, Args)]
-pub struct RegistryOption {
-    /// A schema registry, or several of its addresses with commas [default: schema.registry.url in --command-config or
-    /// the profile, or else the cluster's own]
-    #[arg(long, value_name = "URL")]
-    pub(super) registry: Option<String>,
-}
-
-impl RegistryOption {
-    /// Whether the option is on the command line.
-    pub fn is_given(&self) -> bool {
-        self.registry.is_some()
-    }
-
-    /// The connection with this registry, which suggested commands then name, too.
-    pub fn applied_to(&self, connection: &Connection) -> Result<Connection> {
-        let mut connection = connection.clone();
-        if let Some(given) = &self.registry {
-            let config = connection.command_config.get_or_insert_default();
-            name_registry(&mut config.properties, given).context("--registry")?;
-            config.has_registry_option = true;
-            advice::refer_to(&connection);
-        }
-        Ok(connection)
-    }
-}
 
 /// Sets the registry's addresses. If the properties have named another registry, its login and keys are removed.
 pub(crate) fn name_registry(properties: &mut Properties, given: &str) -> Result<()> {

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use super::route::would_expose;
-use super::{Decoder, Framed, Registry, RegistryOption};
+use super::{Decoder, Framed, Registry};
 use crate::connection::Connection;
 
 const SCRAM: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.username=a\nsasl.password=b";
@@ -41,8 +41,8 @@ async fn serve(answers: Value) -> (String, Arc<Mutex<Vec<String>>>) {
 
 fn connection(properties: &str, registry: Option<&str>) -> anyhow::Result<Connection> {
     let connection = Connection::to(",".to_owned(), Duration::from_secs(600));
-    let registry = registry.map(str::to_owned);
-    RegistryOption { registry }.applied_to(&connection.with_security(&Properties::parse(properties))?)
+    let connection = connection.with_security(&Properties::parse(properties))?;
+    registry.into_iter().try_fold(connection, Connection::with_registry)
 }
 
 #[tokio::test]

@@ -16,7 +16,7 @@ use super::kept::{DeletedTopic, ask, ask_all, id_in, preview};
 use crate::brokers::{Brokers, metadata_request};
 use crate::connection::Cluster;
 use crate::error_advice::{accepted, is_refused_with};
-use crate::output::join_ids;
+use crate::words::join_ids;
 
 /// A broker that hangs delays a deletion by at most this time.
 const ROOM_WITHIN: Duration = Duration::from_secs(3);

@@ -17,7 +17,7 @@ use crate::brokers::metadata_request;
 use crate::connection::Cluster;
 use crate::error_advice::{accepted, refusal};
 use crate::message_fields::{broker_ids, topic_id_text, topic_name};
-use crate::output::note;
+use crate::notices::note;
 use crate::partitions::Reassignment;
 
 /// The number of partitions in one DescribeTopicPartitions response. This is the default limit of Kafka's brokers.

@@ -11,8 +11,8 @@ use super::{TopicDescription, delete_records};
 use crate::brokers::Brokers;
 use crate::error_advice::refusal;
 use crate::groups::{EARLIEST, LATEST, TopicPartition, offsets_at};
-use crate::output::join_ids;
 use crate::partitions::leaders;
+use crate::words::join_ids;
 
 /// The records that a topic has now. Those that arrive later aren't deleted.
 #[derive(Debug)]

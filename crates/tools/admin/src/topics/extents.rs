@@ -13,7 +13,7 @@ use super::description::TopicDescription;
 use crate::brokers::Brokers;
 use crate::connection::Connection;
 use crate::groups::{EARLIEST, FoundOffsets, LATEST, TopicPartition, offsets_at};
-use crate::output::note;
+use crate::notices::note;
 use crate::partitions::log_dirs_of;
 
 /// The longest wait for a leader's response. A description is needed most while a broker hangs, so it must not wait

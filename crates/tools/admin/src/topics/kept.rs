@@ -15,7 +15,7 @@ use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use crate::brokers::Brokers;
 use crate::connection::Cluster;
 use crate::error_advice::accepted;
-use crate::point_in_time::utc_text;
+use crate::words::utc_text;
 
 /// Why a broker doesn't answer these calls.
 pub const NO_UNDO: &str = "only Klamm 0.4 and later keep deleted topics";

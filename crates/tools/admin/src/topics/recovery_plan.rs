@@ -17,8 +17,8 @@ use super::kept::{reply_in, unfenced};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
 use crate::groups::{SHARE, listed_groups, members_of};
-use crate::output::join_ids;
 use crate::printable::printable;
+use crate::words::join_ids;
 
 /// The shortest timeout of an inspection. Just after the deletion, a broker first syncs all logs of the topic.
 pub(super) const INSPECTION_WITHIN: Duration = Duration::from_secs(60);

@@ -24,8 +24,8 @@ use crate::acls::{describe_acls, sentence};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
 use crate::groups::{RestoredGroup, offsets_at_deletion, restore_offsets};
-use crate::output::join_ids;
 use crate::printable::printable;
+use crate::words::join_ids;
 
 /// The broker syncs each claimed log, and must answer within the timeout.
 const CLAIMS_PER_CALL: usize = 128;

@@ -1,13 +1,12 @@
 //! A row of `klamm top`, and the choices of its names and its order.
 
-use clap::ValueEnum;
 use metadata::proto::{Usage, UsageRow, UsageView};
 use serde::{Serialize, Serializer};
 
 use crate::printable::printable;
 
 /// What a row stands for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum By {
     /// A user with a client id and an address
     Client,
@@ -49,7 +48,7 @@ impl By {
 }
 
 /// The figure by which rows are sorted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
     /// Bytes in both directions, and 4 KiB for each request
     Load,

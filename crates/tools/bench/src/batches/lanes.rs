@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use admin::progress::{Progress, thousands};
+use admin::progress::Progress;
+use admin::words::thousands;
 use anyhow::Result;
 use tokio::task::JoinSet;
 

@@ -5,8 +5,10 @@ use admin::advice::completed;
 use admin::cluster::{ClusterDescription, NodeDescription, QuorumState};
 use admin::command_line::CommandLine;
 use admin::connection::Connection;
-use admin::output::{Output, or_dash, table};
+use admin::connection_options::ConnectionArgs;
+use admin::output::{Output, table};
 use admin::printable::printable;
+use admin::words::or_dash;
 use anyhow::{Result, bail};
 use clap::Args;
 
@@ -16,7 +18,7 @@ use super::jobs::status_lines;
 #[derive(Debug, Args)]
 pub struct DescribeArgs {
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -9,11 +9,13 @@ use admin::cluster::LeftBehind;
 use admin::connection::Connection;
 use admin::duration::deadline_in;
 use admin::groups::TopicPartition;
-use admin::output::{Output, join_ids, note, table};
+use admin::output::{Output, note, table};
 use admin::partitions::{
     Candidate, DrainPlan, Moves, PlacedPartition, Reassignment, Stuck, carry_out, describe_log_dirs,
     list_reassignments, plan_drain, replicas_of,
 };
+use admin::progress::Progress;
+use admin::words::join_ids;
 use anyhow::{Result, bail, ensure};
 use serde::Serialize;
 use types::Check;
@@ -156,9 +158,9 @@ impl CommandDrain {
                 // reassignment, the metadata lists both the old and the new replicas. A target list computed from it
                 // would wrongly keep them all.
                 factor_may_change: false,
-                deadline,
+                deadline: deadline.map(Into::into),
             };
-            let moved = carry_out(&self.connection, &mut brokers, wanted).await?;
+            let moved = carry_out(&self.connection, &mut brokers, wanted, &mut Progress::begin()).await?;
             let done = targets.iter().filter(|(place, _)| moved.done.contains(*place));
             drained.moved.extend(done.map(|(place, to)| moves(place, to)));
             drained.remaining = moved.remaining.iter().chain(moved.refused.keys()).map(name).collect();

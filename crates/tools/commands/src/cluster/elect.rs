@@ -1,7 +1,8 @@
 //! `klamm cluster elect`: runs preferred or unclean leader elections.
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::choices::Choice as _;
+use admin::connection_options::ConnectionArgs;
 use admin::groups::TopicPartition;
 use admin::output::{Output, table};
 use admin::partitions::{Election, ElectionType, elect_leaders, parse_place};
@@ -19,10 +20,10 @@ pub struct ElectArgs {
     #[arg(long, conflicts_with = "partitions")]
     all: bool,
     /// Which replica to elect
-    #[arg(short, long = "type", value_enum, default_value = "preferred")]
+    #[arg(short, long = "type", value_parser = ElectionType::parser(), default_value = "preferred")]
     kind: ElectionType,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

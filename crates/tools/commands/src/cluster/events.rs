@@ -1,9 +1,10 @@
 //! `klamm cluster events`: shows what has happened in the cluster.
 
 use admin::cluster::events::{KINDS, NO_LIST, NOT_LISTED, RecentEvents, events_call, events_in};
-use admin::connection::Connection;
-use admin::output::{Output, or_dash, table};
-use admin::point_in_time::{parse_time, utc_text};
+use admin::connection_options::ConnectionArgs;
+use admin::output::{Output, table};
+use admin::point_in_time::parse_time;
+use admin::words::{or_dash, utc_text};
 use anyhow::{Context as _, Result};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
@@ -25,7 +26,7 @@ pub struct EventsArgs {
     #[arg(short = 'n', long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     last: Option<u32>,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

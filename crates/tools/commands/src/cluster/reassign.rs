@@ -10,11 +10,13 @@ use admin::connection_options::BrokerOrController;
 use admin::controllers::USE_A_BROKER;
 use admin::duration::{deadline_in, parse_duration};
 use admin::groups::TopicPartition;
-use admin::output::{Output, join_ids, note, table};
+use admin::output::{Output, note, table};
 use admin::partitions::{
     Moves, PlannedReplicas, Reassignment, alter_reassignments, as_targets, carry_out, list_reassignments, parse_move,
     parse_place, read_plan_file,
 };
+use admin::progress::Progress;
+use admin::words::join_ids;
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
@@ -100,9 +102,9 @@ impl ReassignArgs {
             at_once,
             // A plan may change the number of replicas.
             factor_may_change: true,
-            deadline,
+            deadline: deadline.map(Into::into),
         };
-        let moved = carry_out(&self.connection, &mut brokers, moves).await?;
+        let moved = carry_out(&self.connection, &mut brokers, moves, &mut Progress::begin()).await?;
         let results: Vec<ReassignedPartition> = targets
             .into_iter()
             .map(|(place, replicas)| {

@@ -6,7 +6,7 @@ use admin::advice::completed;
 use admin::balance::{BalanceStatus, NoBalancer, describe_request, status_in};
 use admin::brokers::Brokers;
 use admin::cluster::{LeftBehind, NodeDescription, ask_findings, reach_quorum};
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::output::Output;
 use admin::quorum::QuorumReplica;
 use admin::topics::{TopicDescription, describe_topics, last_kept_logs};
@@ -28,7 +28,7 @@ pub struct SafeToRemoveArgs {
     #[arg(long)]
     ignore_deleted_topics: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

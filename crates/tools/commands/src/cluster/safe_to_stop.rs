@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::{StopCheck, Verdict, reach_quorum};
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::output::{Output, table};
 use admin::topics::{MIN_ISR, describe_topics, min_isr_of};
 use anyhow::{Result, bail};
@@ -24,7 +24,7 @@ pub struct SafeToStopArgs {
     /// The node [default: every node, each checked on its own]
     node: Option<i32>,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

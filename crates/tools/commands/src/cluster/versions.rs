@@ -4,7 +4,8 @@ use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
 use admin::connection_options::BrokerOrController;
-use admin::output::{Output, or_dash, table};
+use admin::output::{Output, table};
+use admin::words::or_dash;
 use anyhow::Result;
 use clap::Args;
 

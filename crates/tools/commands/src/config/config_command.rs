@@ -1,5 +1,6 @@
 //! The commands of `klamm config`, and the arguments that name a resource.
 
+use admin::choices::Choice as _;
 use admin::configs::{ConfigResource, ResourceType};
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
@@ -31,7 +32,7 @@ impl ConfigCommand {
 #[derive(Debug, Args)]
 pub(super) struct Subject {
     /// The type of resource
-    #[arg(value_enum, value_name = "TYPE")]
+    #[arg(value_parser = ResourceType::parser(), value_name = "TYPE")]
     pub(super) kind: ResourceType,
     /// The name of the topic or group, or the id of the broker
     #[arg(conflicts_with = "default")]

@@ -11,7 +11,7 @@ use admin::groups::{
 };
 use admin::output::note;
 use admin::program::{is_broken_pipe, is_output_closed};
-use admin::progress::thousands;
+use admin::words::thousands;
 use anyhow::{Error, Result, anyhow};
 use tokio::time::timeout;
 

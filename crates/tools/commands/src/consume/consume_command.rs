@@ -7,11 +7,13 @@
 use std::process::ExitCode;
 
 use admin::clients::{NO_GROUP, Quiet, RawHeaders, is_group_refused};
-use admin::connection::{CLIENT_ID, Cluster, Connection};
+use admin::connection::{CLIENT_ID, Cluster};
+use admin::connection_options::ConnectionArgs;
 use admin::groups::TopicPartition;
 use admin::message_fields::str_bytes;
 use admin::output::{Output, note};
 use admin::pair::parse_pair;
+use admin::relay::CreateClient as _;
 use admin::stop_signal::StopSignal;
 use admin::topics::{TopicDescription, describe_topics};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -110,7 +112,7 @@ pub struct ConsumeArgs {
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
     properties: Vec<(String, String)>,
     #[command(flatten)]
-    pub(super) connection: Connection,
+    pub(super) connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -1,7 +1,7 @@
 //! `klamm group delete`.
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::groups::delete_group;
 use admin::output::Output;
 use admin::printable::printable;
@@ -18,7 +18,7 @@ pub struct DeleteArgs {
     #[arg(required = true)]
     names: Vec<String>,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -1,7 +1,7 @@
 //! `klamm group delete-offsets`.
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::groups::{delete_offsets, listed_groups};
 use admin::mirrors::counted;
 use admin::output::Output;
@@ -21,7 +21,7 @@ pub struct DeleteOffsetsArgs {
     #[arg(short, long)]
     topic: String,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

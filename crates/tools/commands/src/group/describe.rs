@@ -7,13 +7,15 @@ use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
 use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::duration::parse_duration;
 use admin::groups::{
     Ages, CauseKind, Diagnosis, GroupDescription, GroupPartition, Patience, Progress, RecordPlace, Subject,
     describe_group, diagnose, listed_groups,
 };
-use admin::output::{Output, note, or_dash, table};
+use admin::output::{Output, note, table};
 use admin::printable::printable;
+use admin::words::or_dash;
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
@@ -30,7 +32,7 @@ pub struct DescribeArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     stuck_after: Option<Duration>,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

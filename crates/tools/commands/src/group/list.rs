@@ -1,7 +1,7 @@
 //! `klamm group list`.
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::groups::listed_groups;
 use admin::output::{Output, table};
 use anyhow::Result;
@@ -11,7 +11,7 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub struct ListArgs {
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::duration::parse_duration;
 use admin::groups::{Reset, ResetPlan, ResetTarget};
-use admin::output::{Output, note, or_dash, table};
-use admin::point_in_time::utc_text;
+use admin::output::{Output, note, table};
+use admin::words::{or_dash, utc_text};
 use anyhow::Result;
 use clap::{ArgGroup, Args};
 
@@ -58,7 +58,7 @@ pub struct ResetOffsetsArgs {
     #[arg(long)]
     execute: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

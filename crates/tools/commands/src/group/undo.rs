@@ -1,10 +1,11 @@
 //! `klamm group undo`, and the hint at it after a reset or a deletion.
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::groups::{ResetPlan, SavedChange, saved_offsets};
 use admin::output::{Output, note, table};
-use admin::point_in_time::{parse_time, utc_text};
+use admin::point_in_time::parse_time;
+use admin::words::utc_text;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
@@ -24,7 +25,7 @@ pub struct UndoArgs {
     #[arg(long)]
     execute: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -1,7 +1,7 @@
 //! `klamm log discard`: deletes logs that brokers have set aside.
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::output::Output;
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -27,7 +27,7 @@ pub struct DiscardArgs {
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
 use admin::cluster::{AsideLog, describe_brokers, distinct};
-use admin::connection::Connection;
-use admin::output::{Output, join_ids, note, table};
+use admin::connection_options::ConnectionArgs;
+use admin::output::{Output, note, table};
+use admin::words::join_ids;
 use anyhow::Result;
 use clap::Args;
 
@@ -17,7 +18,7 @@ pub struct ListArgs {
     /// List each log of this topic with its path, instead of one line for each topic
     topic: Option<String>,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::brokers::{Brokers, describe_cluster};
 use admin::cluster::AsideLog;
-use admin::connection::Connection;
-use admin::output::{Output, join_ids, note, table};
+use admin::connection_options::ConnectionArgs;
+use admin::output::{Output, note, table};
 use admin::pair::parse_config;
 use admin::topics::{Accepted, RecoveryPlan, wait_for_leaders};
+use admin::words::join_ids;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use metadata::proto::set_aside_call::Call;
@@ -61,7 +62,7 @@ pub struct RescueArgs {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

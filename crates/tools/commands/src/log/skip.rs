@@ -2,7 +2,7 @@
 
 use admin::brokers::Brokers;
 use admin::cluster::{findings_in, inspection_request};
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::error_advice::accepted;
 use admin::groups::TopicPartition;
 use admin::output::Output;
@@ -26,7 +26,7 @@ pub struct SkipArgs {
     #[arg(long)]
     force: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use admin::command_line::CommandLine;
 use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::mirrors::{GivenSettings, MirrorClient, MirrorStatus, Sides};
 use admin::output::Output;
 use anyhow::Result;
@@ -17,7 +18,7 @@ pub struct Named {
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(super) name: String,
     #[command(flatten)]
-    pub(super) connection: Connection,
+    pub(super) connection: ConnectionArgs,
     #[command(flatten)]
     pub(super) output: Output,
 }

@@ -5,6 +5,7 @@ use admin::mirrors::{
     Call, CheckMirror, Compared, Finding, MirrorReply, Severity, bytes_text, check_of, compare_records, counted,
     shared_producer_ids,
 };
+use admin::progress::Progress;
 use anyhow::{Result, bail};
 use clap::Args;
 use types::Answer;
@@ -72,7 +73,8 @@ impl CheckArgs {
         if self.records {
             let mirror = client.status().await?;
             let mut sides = self.source.connect(connection, &mirror).await?;
-            report.compared = Some(compare_records(&mut sides, &mirror, &mut report.findings).await?);
+            report.compared =
+                Some(compare_records(&mut sides, &mirror, &mut report.findings, &mut Progress::begin()).await?);
         }
         Ok(())
     }

@@ -1,9 +1,11 @@
 //! `klamm mirror copy-back`. The exit code is 0 if clients can return to the source.
 
 use admin::advice::completed;
+use admin::choices::Choice as _;
 use admin::mirrors::{CopiedBack, Further, ReturningGroups, copy_back, counted};
 use admin::output::table;
-use admin::progress::thousands;
+use admin::progress::Progress;
+use admin::words::thousands;
 use anyhow::{Result, ensure};
 use clap::Args;
 use types::Answer;
@@ -20,7 +22,7 @@ pub struct CopyBackArgs {
     #[arg(long)]
     dry_run: bool,
     /// What to do with groups that are further on the source than they are here [default: refuse]
-    #[arg(long, value_enum, value_name = "ACTION")]
+    #[arg(long, value_parser = Further::parser(), value_name = "ACTION")]
     further: Option<Further>,
     #[command(flatten)]
     selected: Selected,
@@ -36,7 +38,15 @@ impl CopyBackArgs {
         );
         let mut sides = self.source.connect(&named.connection, &mirror).await?;
         let groups = ReturningGroups::of(&mut self.selected.client(), &mut sides, &mirror, self.further).await?;
-        let result = copy_back(&mut sides, &mirror, self.selected.pattern(), &groups, !self.dry_run).await?;
+        let result = copy_back(
+            &mut sides,
+            &mirror,
+            self.selected.pattern(),
+            &groups,
+            !self.dry_run,
+            &mut Progress::begin(),
+        )
+        .await?;
         let written = named.output.write(&result, |result| {
             paragraphs([
                 topic_table(result),

@@ -1,11 +1,11 @@
 //! `klamm mirror list` and `describe`.
 
 use admin::advice::completed;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::mirrors::{MirrorClient, MirrorStatus, State, Totals, bytes_text, counted, seconds_text};
-use admin::output::{Output, or_dash, table};
+use admin::output::{Output, table};
 use admin::printable::printable;
-use admin::progress::thousands;
+use admin::words::{or_dash, thousands};
 use anyhow::Result;
 use clap::Args;
 
@@ -19,7 +19,7 @@ const PROGRESS: [&str; 5] = ["state", "size", "left", "lag", "behind"];
 #[derive(Debug, Args)]
 pub struct ListArgs {
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }
@@ -57,7 +57,7 @@ pub struct DescribeArgs {
     #[arg(long)]
     partitions: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

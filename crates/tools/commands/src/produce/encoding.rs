@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use admin::connection::Connection;
-use admin::schemas::{Registry, RegistryError, RegistryOption};
+use admin::registry_option::RegistryOption;
+use admin::schemas::{Registry, RegistryError};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Args;
 use schema::framing::with_prefix;

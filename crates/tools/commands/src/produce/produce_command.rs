@@ -9,10 +9,12 @@ use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::clients::{CODECS, Deliveries, InputLines, enqueue};
-use admin::connection::{CLIENT_ID, Connection};
+use admin::connection::CLIENT_ID;
+use admin::connection_options::ConnectionArgs;
 use admin::output::note;
 use admin::pair::parse_pair;
 use admin::printable::printable;
+use admin::relay::CreateClient as _;
 use admin::schemas::recent_misfits;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
@@ -74,7 +76,7 @@ pub struct ProduceArgs {
     #[arg(short, long)]
     verbose: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[arg(skip)]
     rules: TopicRules,
 }

@@ -2,8 +2,9 @@
 
 use admin::cluster::reach_quorum;
 use admin::connection_options::BrokerOrController;
-use admin::output::{Output, or_dash, table};
+use admin::output::{Output, table};
 use admin::quorum::{QuorumDescription, QuorumReplica};
+use admin::words::or_dash;
 use anyhow::Result;
 use clap::Args;
 

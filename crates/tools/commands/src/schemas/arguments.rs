@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::output::Output;
-use admin::schemas::{Registry, RegistryOption};
+use admin::registry_option::RegistryOption;
+use admin::schemas::Registry;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
@@ -15,7 +16,7 @@ pub(super) struct Common {
     #[command(flatten)]
     registry: RegistryOption,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     pub(super) output: Output,
 }

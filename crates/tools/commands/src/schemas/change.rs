@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
-use admin::output::{join_ids, or_dash, table};
+use admin::output::table;
 use admin::pair::parse_pair;
 use admin::printable::printable;
 use admin::schemas::{Definition, LEVELS, Level, Reference, Registry};
+use admin::words::{join_ids, or_dash};
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use schema::Format;

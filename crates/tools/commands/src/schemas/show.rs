@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use admin::advice::completed;
-use admin::output::{join_ids, or_dash, table, write_line};
+use admin::output::{table, write_line};
 use admin::schemas::{Change, Definition, difference, lines_of};
+use admin::words::{join_ids, or_dash};
 use anyhow::{Context as _, Result};
 use clap::Args;
 use schema::Origin;

@@ -6,12 +6,13 @@ use std::time::Duration;
 use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::groups::ordered_groups;
-use admin::output::{Output, join_ids, note, table};
+use admin::output::{Output, note, table};
 use admin::pair::parse_config;
 use admin::printable::printable;
 use admin::topics::add_partitions;
+use admin::words::join_ids;
 use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
@@ -46,7 +47,7 @@ pub struct AlterArgs {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

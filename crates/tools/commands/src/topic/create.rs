@@ -1,11 +1,12 @@
 //! `klamm topic create`.
 
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::error_advice::refusal;
 use admin::message_fields::topic_id_text;
-use admin::output::{Output, or_dash, table};
+use admin::output::{Output, table};
 use admin::pair::parse_config;
 use admin::topics::creatable_topic;
+use admin::words::or_dash;
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
@@ -34,7 +35,7 @@ pub struct CreateArgs {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -6,11 +6,12 @@ use std::time::Duration;
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
 use admin::connection::{Cluster, Connection};
+use admin::connection_options::ConnectionArgs;
 use admin::error_advice::{Refusal, is_refused_with};
 use admin::mirrors::offsets_lost_with;
-use admin::output::{Output, join_ids, note, table};
-use admin::point_in_time::utc_text;
+use admin::output::{Output, note, table};
 use admin::topics::{DeletedTopic, Deletion, check_room, deleted_topics, deletion_warning, parse_topic_id};
+use admin::words::{join_ids, utc_text};
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
@@ -42,7 +43,7 @@ pub struct DeleteArgs {
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }
@@ -131,7 +132,7 @@ impl DeleteArgs {
         }
         let names = Vec::from_iter(deletions.iter().filter(|it| it.exists).map(|it| it.topic.clone()));
         let mut warnings: Vec<String> = names.iter().filter_map(|name| deletion_warning(name)).collect();
-        warnings.extend(offsets_lost_with(&self.connection, &names).await);
+        warnings.extend(lost_offsets_warning(&self.connection, &names).await);
         warnings.extend(
             deletions
                 .iter()
@@ -232,4 +233,18 @@ impl DeleteArgs {
         }
         Ok(())
     }
+}
+
+/// A warning with the groups' offsets in those of `names` that a mirror copies. `None` if there are none.
+async fn lost_offsets_warning(connection: &Connection, names: &[String]) -> Option<String> {
+    let offsets = match offsets_lost_with(connection, names).await? {
+        Ok(rows) if rows.is_empty() => return None,
+        Ok(rows) => table(&["group", "partition", "offset"], rows),
+        Err(error) => format!("couldn't read the offsets: {error:#}"),
+    };
+    Some(format!(
+        "warning: the groups' offsets are deleted with a mirrored topic, and its new copy gets those of the source.\n\
+         Stop the groups that have moved here. After the copy, set their offsets with `klamm group reset-offsets`.\n\
+         {offsets}"
+    ))
 }

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use admin::advice::completed;
 use admin::cluster::is_leaderless;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::groups::TopicPartition;
-use admin::output::{Output, join_ids, note, or_dash, table};
+use admin::output::{Output, note, table};
 use admin::partitions::reassignments_by_place;
 use admin::printable::printable;
 use admin::quorum::describe_quorum;
 use admin::topics::{Extent, PartitionDescription, TopicDescription, add_configs, describe_topics, extents_of};
+use admin::words::{join_ids, or_dash};
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
@@ -28,7 +29,7 @@ pub struct DescribeArgs {
     #[arg(long, alias = "unavailable-partitions")]
     unavailable: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -1,7 +1,7 @@
 //! `klamm topic empty`.
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::output::{Output, table};
 use admin::topics::{Emptying, describe_one};
 use anyhow::{Result, ensure};
@@ -21,7 +21,7 @@ pub struct EmptyArgs {
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

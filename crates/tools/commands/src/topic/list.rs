@@ -2,10 +2,10 @@
 
 use admin::advice::completed;
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::output::{Output, table};
-use admin::point_in_time::utc_text;
 use admin::topics::{KeptLogs, NO_UNDO, kept_logs, list_topics};
+use admin::words::utc_text;
 use anyhow::{Context as _, Result};
 use clap::Args;
 
@@ -19,7 +19,7 @@ pub struct ListArgs {
     #[arg(long)]
     deleted: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

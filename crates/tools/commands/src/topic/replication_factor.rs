@@ -8,6 +8,7 @@ use admin::connection::{Cluster, Connection};
 use admin::groups::TopicPartition;
 use admin::output::note;
 use admin::partitions::{Moves, carry_out, list_reassignments, plan_replication_factor, replicas_of};
+use admin::progress::Progress;
 use admin::topics::{MIN_ISR, describe_one, min_isr_of};
 use anyhow::{Result, ensure};
 
@@ -36,9 +37,15 @@ pub(super) async fn change(connection: &Connection, targets: &Targets, wait: boo
         begun: BTreeSet::new(),
         at_once: targets.len(),
         factor_may_change: true,
-        deadline: (!wait).then(Instant::now),
+        deadline: (!wait).then(|| Instant::now().into()),
     };
-    let moved = carry_out(connection, &mut Brokers::reach(connection).await?, moves).await?;
+    let moved = carry_out(
+        connection,
+        &mut Brokers::reach(connection).await?,
+        moves,
+        &mut Progress::begin(),
+    )
+    .await?;
     let errors = moved.refused.values().chain(moved.missed.values());
     let errors: Vec<String> = errors.map(ToString::to_string).collect();
     ensure!(errors.is_empty(), errors.join("\n"));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::output::{Output, note, table};
 use admin::pair::parse_config;
 use admin::topics::{
@@ -49,7 +49,7 @@ pub struct UndeleteArgs {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::output::Output;
 use admin::transactions::{
     Selection, TransactionPartition, abort_in_partition, coordinated, described_transaction, open_at,
@@ -35,7 +35,7 @@ pub struct AbortArgs {
     #[arg(long, value_name = "OFFSET")]
     start_offset: Option<i64>,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -1,9 +1,10 @@
 //! `klamm transaction describe`: the state of transactional ids, according to their coordinators.
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
-use admin::output::{Output, or_dash, table};
+use admin::connection_options::ConnectionArgs;
+use admin::output::{Output, table};
 use admin::transactions::{TransactionPartition, described_transaction};
+use admin::words::or_dash;
 use anyhow::Result;
 use clap::Args;
 
@@ -14,7 +15,7 @@ pub struct DescribeArgs {
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

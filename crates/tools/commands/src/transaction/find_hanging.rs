@@ -6,7 +6,7 @@ use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::View;
 use admin::command_line::CommandLine;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::duration::parse_duration;
 use admin::output::{Output, table};
 use admin::transactions::{Selection, find_hanging, now_ms};
@@ -30,7 +30,7 @@ pub struct FindHangingArgs {
     #[arg(long, value_name = "TIME", default_value = "15m", value_parser = parse_duration)]
     older_than: Duration,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

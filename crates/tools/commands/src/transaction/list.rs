@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::duration::parse_duration;
 use admin::output::{Output, table};
 use admin::transactions::{ListedTransaction, listed_transactions};
@@ -20,7 +20,7 @@ pub struct ListArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     older_than: Option<Duration>,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -1,6 +1,7 @@
 //! The commands of `klamm user`.
 
 use admin::connection::{Cluster, Connection};
+use admin::connection_options::ConnectionArgs;
 use admin::node_users::harm_to_nodes;
 use admin::output::{Output, note, table};
 use admin::printable::printable;
@@ -31,7 +32,7 @@ pub enum UserCommand {
 #[derive(Debug, Args)]
 pub struct Common {
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

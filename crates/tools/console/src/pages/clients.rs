@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin::choices::Choice as _;
 use admin::usage::{By, NO_USAGE, Order, Row, UsageReport};
-use clap::ValueEnum as _;
 use maud::{Markup, html};
 
 use crate::command_line::CommandLine;
@@ -31,10 +31,7 @@ pub(super) async fn page(visit: &Visit) -> Page {
         .into_iter()
         .find(|(tab, _)| url.get("by") == Some(tab))
         .unwrap_or(TABS[0]);
-    let (by, node) = (
-        By::from_str(tab, false).unwrap_or(By::Client),
-        url.parsed::<i32>("node"),
-    );
+    let (by, node) = (By::named(tab).unwrap_or(By::Client), url.parsed::<i32>("node"));
     let viewer = Arc::clone(&visit.viewer);
     let load = async move { Ok(UsageReport::ask(&mut *viewer.brokers().await?, by, node).await?) };
     let content = match at_hand(&visit.viewer, &format!("usage {tab} {node:?}"), MAX_AGE, load).await {
@@ -65,7 +62,7 @@ pub(super) async fn page(visit: &Visit) -> Page {
 
 fn content(visit: &Visit, by: By, report: &UsageReport) -> Markup {
     let table = Table::new(&visit.url, "Usage", "-load");
-    let order = Order::from_str(table.sort_key(), false).unwrap_or(Order::Load);
+    let order = Order::named(table.sort_key()).unwrap_or(Order::Load);
     let mut rows = Vec::from_iter(
         report
             .rows
@@ -147,6 +144,6 @@ mod tests {
             "{page}"
         );
         assert!(page.contains("The usage data lacks broker 2: no answer") && !page.contains("<b>"));
-        assert!(TABS.iter().all(|(tab, _)| By::from_str(tab, false).is_ok()));
+        assert!(TABS.iter().all(|(tab, _)| By::named(tab).is_some()));
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::cluster::events::{KINDS, NO_LIST, NOT_LISTED, RecentEvent, RecentEvents, events_call, events_in};
-use admin::point_in_time::utc_text;
+use admin::words::utc_text;
 use maud::{Markup, html};
 use wire::OwnCall as _;
 

@@ -10,6 +10,7 @@ use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use admin::connection::Connection;
 use admin::error_advice::is_refused_with;
 use admin::output::note;
+use admin::relay::CreateClient as _;
 use admin::stop_signal::StopSignal;
 use admin::topics::describe_topics;
 use anyhow::{Context as _, Result, bail};

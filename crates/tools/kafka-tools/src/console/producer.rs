@@ -7,6 +7,7 @@ use std::time::Duration;
 use admin::clients::{Deliveries, InputLines, enqueue};
 use admin::connection::Connection;
 use admin::output::{write_bytes, write_line};
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::config::ClientConfig;
 use rdkafka::message::{Header, OwnedHeaders};

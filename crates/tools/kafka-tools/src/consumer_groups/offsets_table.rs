@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{CommittedOffset, LATEST, TopicPartition, committed_offsets, offsets_at};
-use admin::output::{or_dash, write_line};
+use admin::output::write_line;
 use admin::partitions::leaders;
+use admin::words::or_dash;
 use anyhow::Result;
 
 use super::described::{DescribedGroup, announce, described};

@@ -1,7 +1,8 @@
 //! `kafka-consumer-groups --describe --members` and `--state`.
 
 use admin::brokers::Brokers;
-use admin::output::{or_dash, write_line};
+use admin::output::write_line;
+use admin::words::or_dash;
 use anyhow::Result;
 
 use super::described::{DescribedGroup, Member, Partitions, announce, described};

@@ -2,8 +2,9 @@
 
 use admin::brokers::Brokers;
 use admin::groups::{ListedGroup, SHARE, STREAMS, at_coordinator, listed_groups};
-use admin::output::{or_dash, write_line};
+use admin::output::write_line;
 use admin::printable::printable;
+use admin::words::or_dash;
 use anyhow::Result;
 
 use crate::toolkit::columns::{padded, width};

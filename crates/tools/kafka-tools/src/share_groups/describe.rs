@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
 use admin::groups::{ShareOffset, TopicPartition, describe_share_group, share_offsets};
-use admin::output::{note, or_dash, write_line};
+use admin::output::{note, write_line};
 use admin::printable::printable;
+use admin::words::or_dash;
 use anyhow::Result;
 use wire::messages::share_group_describe_response::DescribedGroup;
 

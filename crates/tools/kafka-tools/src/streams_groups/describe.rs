@@ -7,8 +7,9 @@ use admin::groups::{
     EARLIEST, FoundOffsets, LATEST, TopicPartition, active_partitions, committed_offsets, current_leaders,
     describe_streams_group, offsets_at,
 };
-use admin::output::{note, or_dash, write_line};
+use admin::output::{note, write_line};
 use admin::printable::printable;
+use admin::words::or_dash;
 use anyhow::Result;
 use wire::messages::streams_group_describe_response::{Assignment, DescribedGroup};
 

@@ -90,7 +90,7 @@ pub(crate) fn partitions_by_topic(partitions: &BTreeMap<String, Vec<i32>>) -> St
 
 #[cfg(test)]
 mod tests {
-    use admin::output::or_dash;
+    use admin::words::or_dash;
 
     use super::*;
 

@@ -8,6 +8,7 @@ use admin::clients::{NO_GROUP, Quiet};
 use admin::connection::Connection;
 use admin::error_advice::is_refused_with;
 use admin::output::write_line;
+use admin::relay::CreateClient as _;
 use admin::topics::{creatable_topic, describe_one};
 use anyhow::{Context as _, Result, ensure};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};

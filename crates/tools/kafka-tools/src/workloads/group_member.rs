@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use admin::clients::{UnreachableNote, is_group_refused, is_passing};
 use admin::connection::Connection;
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result};
 use rdkafka::client::ClientContext;
 use rdkafka::config::ClientConfig;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use admin::clients::UnreachableNote;
 use admin::connection::Connection;
+use admin::relay::CreateClient as _;
 use anyhow::Result;
 use rdkafka::client::ClientContext;
 use rdkafka::config::ClientConfig;

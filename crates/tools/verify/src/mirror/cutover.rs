@@ -4,11 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::cluster_state::ClusterState;
-use admin::connection::Connection;
+use admin::connection::{Connection, OnRefusal};
 use admin::groups::TopicPartition;
 use admin::local_security::{ADMIN, APP};
 use admin::progress::Progress;
-use admin::relay::OnRefusal;
 use anyhow::{Context as _, Result, bail};
 use history::{Event, Property};
 

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use admin::progress::thousands;
+use admin::words::thousands;
 use anyhow::{Context as _, Result};
 use history::{Bucket, Timeline};
 

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
+use admin::relay::CreateClient as _;
 use anyhow::{Result, ensure};
 use history::{Decision, RecordId, TransactionEvent, TransactionId};
 use rdkafka::client::ClientContext;

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, ensure};
 use history::{Event, Isolation, RecordId, TransactionEvent};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerGroupMetadata};

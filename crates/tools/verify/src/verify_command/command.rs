@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::cluster_state::ClusterState;
-use admin::connection::Connection;
+use admin::connection::{Connection, OnRefusal};
+use admin::connection_options::ConnectionArgs;
 use admin::duration::parse_duration;
 use admin::local_security::{ADMIN, APP};
 use admin::output::Output;
 use admin::pair::parse_pair;
 use admin::progress::Progress;
-use admin::relay::OnRefusal;
 use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
@@ -114,7 +114,7 @@ pub struct VerifyArgs {
     #[command(flatten)]
     pub(super) chaos: ChaosArgs,
     #[command(flatten)]
-    pub(super) connection: Connection,
+    pub(super) connection: ConnectionArgs,
     #[command(flatten)]
     pub(super) output: Output,
 }

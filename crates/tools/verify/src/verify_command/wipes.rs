@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use admin::cluster_state::ClusterState;
+use admin::connection::OnRefusal;
 use admin::local_security::{ADMIN, APP};
 use admin::progress::Progress;
-use admin::relay::OnRefusal;
 use admin::stop_signal::StopSignal;
 use anyhow::Result;
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use history::restore::{GroupOffsets, RestoreEvent};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};

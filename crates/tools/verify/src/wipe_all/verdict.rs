@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use admin::output::{Output, table};
-use admin::progress::thousands;
+use admin::words::thousands;
 use anyhow::{Context as _, Result, ensure};
 use history::restore::{Restore, RestoreLedger};
 use serde::Serialize;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use admin::relay::CreateClient as _;
 use anyhow::{Result, ensure};
 use history::Identity;
 use history::restore::{GroupOffsets, RestoreEvent};

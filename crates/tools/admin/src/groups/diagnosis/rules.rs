@@ -12,8 +12,8 @@ use super::verdict::{Cause, CauseKind, Diagnosis, RecordPlace};
 use crate::groups::TopicPartition;
 use crate::mirrors::{counted, seconds_text, some_names};
 use crate::printable::printable;
-use crate::progress::thousands;
 use crate::transactions::BlockedPartition;
+use crate::words::thousands;
 
 /// This many rebalances in this time are a cause. A member that exceeds the default `max.poll.interval.ms` makes six.
 const REBALANCES_MIN: usize = 4;

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result};
-use clap::ValueEnum;
 use types::ErrorCode;
 
 use super::groups::{Commits, fetch, fetch_starts};
@@ -16,7 +15,7 @@ use crate::groups::{ExpectedIds, SHARE, alter_share_offsets, commit_with_metadat
 use crate::mirrors::{Call, CheckMirror, Finding, MirrorClient, MirrorStatus, Severity, Sides, State};
 
 /// What becomes of a group that is further on the source.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Further {
     /// It keeps the source's offsets
     Keep,

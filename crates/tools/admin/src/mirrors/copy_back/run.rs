@@ -14,8 +14,9 @@ use super::unlinked::unlinked_topics;
 use crate::groups::TopicPartition;
 use crate::mirrors::side::{Sides, subject};
 use crate::mirrors::{Finding, MirrorStatus, Severity, State, TopicStatus, check_of};
-use crate::progress::{Progress, thousands};
+use crate::notices::Gauge;
 use crate::transactions::now_ms;
+use crate::words::thousands;
 
 /// What `copy-back` has done, or would do.
 #[derive(Debug, Default, Serialize)]
@@ -59,6 +60,7 @@ pub async fn copy_back(
     topics: &str,
     returning: &ReturningGroups,
     writes: bool,
+    progress: &mut dyn Gauge,
 ) -> Result<CopiedBack> {
     let mut result = CopiedBack {
         findings: unlinked_topics(sides, mirror, topics).await?,
@@ -80,7 +82,7 @@ pub async fn copy_back(
     if !writes {
         result.findings.extend(unchecked);
     }
-    result.copy(sides, &mut ways, writes).await?;
+    result.copy(sides, &mut ways, writes, progress).await?;
     for (group, mut commits) in groups.clone() {
         commits.retain(|place, _| sides.source.has(place));
         for (place, (offset, _)) in &mut commits {
@@ -186,14 +188,15 @@ impl CopiedBack {
         Ok(unchecked)
     }
 
-    async fn copy(&mut self, sides: &mut Sides, ways: &mut Ways, writes: bool) -> Result<()> {
+    async fn copy(&mut self, sides: &mut Sides, ways: &mut Ways, writes: bool, progress: &mut dyn Gauge) -> Result<()> {
         let all: u64 = ways.values().map(|way| way.left.end.abs_diff(way.left.start)).sum();
-        let (mut progress, mut done) = (Progress::begin(), 0);
+        let mut done = 0;
+        progress.start();
         for way in ways.values_mut() {
             let earlier = way.copied();
             let on_batch = |offsets: u64| {
                 done += offsets;
-                progress.show(done as f64 / all as f64, done, |rate| {
+                progress.advance(done as f64 / all as f64, done, &|rate| {
                     format!(
                         "{} of {} offsets, {}/s",
                         thousands(done),
@@ -224,7 +227,7 @@ impl CopiedBack {
                 );
             }
         }
-        progress.clear();
+        progress.finish();
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use admin::balance::{Job, NoBalancer};
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::duration::parse_duration;
 use admin::error_advice::is_refused_with;
 use admin::output::{Output, note};
@@ -30,7 +30,7 @@ pub(super) struct JobOptions {
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
-    pub(super) connection: Connection,
+    pub(super) connection: ConnectionArgs,
     #[command(flatten)]
     pub(super) output: Output,
 }
@@ -185,7 +185,7 @@ impl DrainArgs {
             within: self.wait.within,
             dry_run: self.options.dry_run,
             yes: self.options.yes,
-            connection: self.options.connection,
+            connection: self.options.connection.clone(),
             output: self.options.output,
         };
         drain.run().await

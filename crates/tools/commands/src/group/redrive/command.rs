@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use admin::brokers::Brokers;
 use admin::clients::CODECS;
-use admin::connection::Connection;
+use admin::connection_options::ConnectionArgs;
 use admin::groups::{
     DEAD_LETTER_TOPIC, QueueSettings, SHARE, TopicPartition, committed_offsets, listed_groups, share_offsets,
 };
@@ -46,7 +46,7 @@ pub struct RedriveArgs {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: ConnectionArgs,
     #[command(flatten)]
     output: Output,
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use admin::clients::{Quiet, is_passing};
 use admin::connection::{CLIENT_ID, Connection};
 use admin::groups::TopicPartition;
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, anyhow};
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{Consumer as _, ConsumerGroupMetadata, StreamConsumer};

@@ -5,6 +5,7 @@ use std::time::Duration;
 use admin::clients::{Deliveries, enqueue};
 use admin::connection::{CLIENT_ID, Connection};
 use admin::groups::TopicPartition;
+use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result};
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::ConsumerGroupMetadata;

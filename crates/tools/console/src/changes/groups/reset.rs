@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use admin::duration::parse_duration;
 use admin::groups::{Reset, ResetPartition, ResetPlan, ResetTarget};
-use admin::point_in_time::utc_text;
+use admin::words::utc_text;
 use maud::{Markup, html};
 
 use super::subject::subject;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use admin::groups::{SavedChange, SavedOffsets, saved_offsets};
-use admin::point_in_time::utc_text;
+use admin::words::utc_text;
 use maud::{Markup, html};
 
 use super::reset::{effect, sentence};

@@ -1,7 +1,7 @@
 //! A group's members with their partitions, and the tasks of a streams group.
 
 use admin::groups::{GroupMember, Progress, Streams};
-use admin::output::join_ids;
+use admin::words::join_ids;
 use maud::{Markup, html};
 
 use super::answer::GroupAnswer;

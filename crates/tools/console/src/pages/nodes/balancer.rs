@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::balance::{BalanceStatus, BrokerBalance, NoBalancer, describe_request, status_in};
-use admin::output::join_ids;
+use admin::words::join_ids;
 use maud::{Markup, Render as _, html};
 
 use crate::pages::access::words::capitalized;

@@ -1,8 +1,8 @@
 //! The running reassignments, with their bytes and their time left.
 
 use admin::balance::BalanceStatus;
-use admin::output::join_ids;
 use admin::partitions::Reassignment;
+use admin::words::join_ids;
 use maud::{Markup, Render as _, html};
 
 use super::cells::CLUSTER_ACL;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::output::join_ids;
 use admin::schemas::{NoRegistry, RecentMisfit, Registry, RegistryError, Summary, recent_misfits};
+use admin::words::join_ids;
 use maud::{Markup, Render as _, html};
 
 use super::list::{no_registry, no_subjects, subjects_table};
