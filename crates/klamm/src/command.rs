@@ -2,8 +2,6 @@
 
 use std::process::ExitCode;
 
-use admin::output::{report_error, write_bytes};
-use admin::program::{is_broken_pipe, runtime};
 use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
@@ -12,6 +10,8 @@ use commands::{
     TransactionCommand, UserCommand,
 };
 use console::ConsoleArguments;
+use terminal::output::{report_error, write_bytes};
+use terminal::program::{is_broken_pipe, runtime};
 use verify::VerifyArgs;
 
 use crate::bucket_command::BucketCommand;
@@ -105,7 +105,7 @@ pub(crate) enum AnyBucketCommand {
 #[must_use]
 pub(crate) fn run(command: Command, matches: &clap::ArgMatches, whole: clap::Command) -> ExitCode {
     let executed = crate::one_cluster::check(matches).and_then(|()| execute(command, whole));
-    let relayed = admin::relay::finish();
+    let relayed = terminal::relay::finish();
     match executed.and_then(|code| relayed.map(|()| code)) {
         Ok(code) => code,
         // `klamm consume … | head` closes the pipe early, which isn't an error.

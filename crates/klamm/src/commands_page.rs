@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
-use admin::connection_options::BrokerOrController;
-use admin::output::Output;
 use clap::{Arg, ArgAction, Args as _, Command, CommandFactory as _};
+use terminal::connection_options::BrokerOrController;
+use terminal::output::Output;
 
 const INTRODUCTION: &str = "\
 # Commands

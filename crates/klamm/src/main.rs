@@ -68,7 +68,7 @@ enum Command {
 fn main() -> ExitCode {
     allocator::set_up(u64::MAX);
     static_resolver::set_up();
-    admin::program::begin();
+    terminal::program::begin();
     if let Some(called) = kafka_tools::called(std::env::args_os()) {
         return called.run();
     }

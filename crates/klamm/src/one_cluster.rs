@@ -2,11 +2,11 @@
 //!
 //! Only the commands that read are listed, so a new command is guarded from the start.
 
-use admin::cluster_choice::ClusterChoice;
-use admin::output::note;
 use anyhow::{Result, bail};
 use clap::ArgMatches;
 use clap::parser::ValueSource;
+use terminal::cluster_choice::ClusterChoice;
+use terminal::output::note;
 
 /// Refuses the command, or warns if it only reads. `whole` has the entire command line.
 pub(crate) fn check(whole: &ArgMatches) -> Result<()> {

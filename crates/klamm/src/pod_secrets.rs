@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use admin::client_properties::Machine;
-use admin::program::runtime;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -14,6 +13,7 @@ use config::security::{Setting, Store, TlsConfig};
 use config::{Endpoint, ProviderSources};
 use http_client::{Request, StatusCode, header};
 use serde::Deserialize;
+use terminal::program::runtime;
 
 /// Where Kubernetes mounts `token`, `ca.crt` and `namespace`. `KLAMM_SERVICE_ACCOUNT_DIR` names another directory.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ::node::METADATA_LOG;
-use admin::output::{Output, note};
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use controller::raft::Survivor;
 use serde::Serialize;
 use storage::RealFileSystem;
+use terminal::output::{Output, note};
 
 /// The arguments of `klamm quorum recover`.
 #[derive(Debug, Args)]

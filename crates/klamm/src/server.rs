@@ -5,13 +5,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use admin::explain::explain;
-use admin::file_limit::raise_file_limit;
-use admin::output::write_line;
-use admin::stop_signal::Hangup;
 use anyhow::{anyhow, bail};
 use broker::REACTOR_WRITES;
 use clap::Args;
 use config::{GatheredProperties, ServerConfig};
+use terminal::file_limit::raise_file_limit;
+use terminal::output::write_line;
+use terminal::stop_signal::Hangup;
 use tokio::time::timeout;
 
 use crate::container::without_image_mark;

@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use admin::client_properties::Machine;
-use admin::output::note;
 use admin::text_files::read_properties_text;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use config::{
     BucketConfig, ConfigErrors, GatheredProperties, Properties, ServerConfig, Warning, refuse_unknown_keys,
     resolve_providers,
 };
+use terminal::output::note;
 
 use crate::kafka_format::KafkaFormat;
 use crate::pod_secrets::PodSources;

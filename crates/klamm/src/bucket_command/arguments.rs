@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use admin::output::Output;
 use admin::transactions::now_ms;
 use anyhow::{Context as _, Result};
 use bucket::{Bucket, catalogue};
 use clap::{Args, Subcommand};
 use config::BucketConfig;
 use serde::Serialize;
+use terminal::output::Output;
 use types::TimestampMs;
 
 use super::advice::advised;

@@ -3,13 +3,13 @@
 
 use std::time::Instant;
 
-use admin::output::{Output, table};
 use anyhow::{Result, bail, ensure};
 use bucket::{Bucket, BucketError, PART_BYTES};
 use clap::Args;
 use config::BucketConfig;
 use futures::TryStreamExt as _;
 use serde::Serialize;
+use terminal::output::{Output, table};
 use types::{Answer, Check, TimestampMs, random_uuid};
 
 use super::advice::advice;
@@ -107,7 +107,7 @@ pub(super) async fn check<'a>(bucket: &dyn Bucket, request: &CheckRequest<'a>) -
 }
 
 fn parse_time(text: &str) -> Result<TimestampMs, String> {
-    admin::point_in_time::parse_time(text).map(TimestampMs)
+    terminal::point_in_time::parse_time(text).map(TimestampMs)
 }
 
 async fn put(bucket: &dyn Bucket, name: &str, lines: usize) -> Result<String> {

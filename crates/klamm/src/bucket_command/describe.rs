@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use admin::output::{Output, note, table};
 use admin::words::or_dash;
 use anyhow::Result;
 use bucket::catalogue::PointName;
@@ -11,6 +10,7 @@ use chrono::{DateTime, SecondsFormat};
 use config::BucketConfig;
 use futures::TryStreamExt as _;
 use serde::Serialize;
+use terminal::output::{Output, note, table};
 use tier::points::{SNAPSHOTS, kind_of};
 use tier::proto::Point;
 use tier::restore::began;

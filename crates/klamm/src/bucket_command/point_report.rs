@@ -2,7 +2,6 @@
 
 use admin::cluster::is_point_late;
 use admin::mirrors::{bytes_text, counted, seconds_text, some_names};
-use admin::progress::Progress;
 use admin::words::or_dash;
 use bucket::catalogue::{self, NeededObject, PointCheck, PointName, SealError};
 use bucket::{Bucket, BucketError, load};
@@ -11,6 +10,7 @@ use config::{BucketConfig, RestoreChoice};
 use metadata::MetadataImage;
 use parking_lot::Mutex;
 use serde::Serialize;
+use terminal::progress::Progress;
 use tier::points::generation_of;
 use tier::proto::{Point, Snapshot};
 use tier::restore::{Unchosen, candidates, choose_point};

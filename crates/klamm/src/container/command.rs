@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 
-use admin::output::{note, write_line};
 use admin::text_files::read_properties;
 use anyhow::{Context as _, Result};
 use clap::Subcommand;
+use terminal::output::{note, write_line};
 
 use super::escapes::file_text;
 use super::health;

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use admin::output::note;
 use anyhow::{Context as _, Result, ensure};
 use processes::LocalCluster;
+use terminal::output::note;
 use types::shell;
 
 /// The active controller's log line, which has the point's time.

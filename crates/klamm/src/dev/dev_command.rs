@@ -7,13 +7,13 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use admin::connection::Connection;
-use admin::local_security::{self, ADMIN, LocalSecurity};
-use admin::output::{note, report_error};
-use admin::stop_signal::StopSignal;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use console::Console;
 use processes::{Layout, LocalCluster, NodeOptions, PortChoice};
+use terminal::local_security::{self, ADMIN, LocalSecurity};
+use terminal::output::{note, report_error};
+use terminal::stop_signal::StopSignal;
 
 use super::dev_registry::{self, DevRegistry, RegistryArguments};
 use super::supervisor::{ANSWER_WITHIN, Supervisor};

@@ -3,10 +3,10 @@
 use std::net::{Ipv4Addr, TcpListener};
 
 use admin::connection::Connection;
-use admin::local_security::MECHANISM;
 use anyhow::{Context as _, Result};
 use config::security::{ClientSecurity, Mechanism};
 use console::{Access, Console, ConsoleSettings};
+use terminal::local_security::MECHANISM;
 
 /// Binds `port`. Without one, it binds the usual port, or any free port if that is in use.
 fn bind(port: Option<u16>) -> Result<TcpListener> {

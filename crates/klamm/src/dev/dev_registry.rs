@@ -10,11 +10,11 @@ use std::{io, thread};
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
 use admin::connection::Connection;
-use admin::output::note;
 use anyhow::{Context as _, Result};
 use clap::Args;
 use metadata::levels::Level;
 use processes::Layout;
+use terminal::output::note;
 use tokio::net::{TcpListener, TcpStream};
 
 const USUAL_PORT: u16 = 8081;
@@ -94,7 +94,7 @@ impl DevRegistry {
         let scheme = if self.has_tls { "https" } else { "http" };
         let url = format!("{scheme}://{}", listener.local_addr()?);
         listener.set_nonblocking(true)?;
-        let runtime = admin::program::runtime()?;
+        let runtime = terminal::program::runtime()?;
         let listener = runtime.block_on(async { TcpListener::from_std(listener) })?;
         thread::Builder::new()
             .name("registry-relay".to_owned())
@@ -107,7 +107,7 @@ impl DevRegistry {
 pub(super) fn needs_upgrade(connection: &Connection) -> Result<bool> {
     let patient = connection.redirected(connection.bootstrap(), LEVEL_WITHIN);
     let ask = async { Versions::ask(&mut Brokers::reach(&patient).await?).await };
-    let versions = admin::program::runtime()?.block_on(ask);
+    let versions = terminal::program::runtime()?.block_on(ask);
     let is_old = versions.is_ok_and(|versions| Level(versions.level) < Level::HOSTS);
     if is_old {
         note(

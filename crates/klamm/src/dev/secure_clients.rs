@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use admin::local_security::{ADMIN, APP, LocalSecurity, MECHANISM};
+use terminal::local_security::{ADMIN, APP, LocalSecurity, MECHANISM};
 use types::shell;
 
 /// Client settings for Java, librdkafka, Python and Go that connect to `server` as the admin user.

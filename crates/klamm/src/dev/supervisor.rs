@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use admin::brokers::{Brokers, unfenced_brokers};
 use admin::connection::Connection;
-use admin::output::note;
 use anyhow::{Result, ensure};
 use processes::LocalCluster;
+use terminal::output::note;
 use tokio::runtime::Runtime;
 
 /// A node that has exited is restarted after this time, even if the other nodes haven't taken over its partitions.
@@ -39,7 +39,7 @@ impl Supervisor {
     pub(super) fn new(connection: Connection) -> Result<Self> {
         Ok(Self {
             outages: BTreeMap::new(),
-            runtime: admin::program::runtime()?,
+            runtime: terminal::program::runtime()?,
             connection,
         })
     }

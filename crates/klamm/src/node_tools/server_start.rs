@@ -6,9 +6,9 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
-use admin::output::note;
 use anyhow::{Context as _, Result};
 use clap::Parser;
+use terminal::output::note;
 
 use crate::settings::{Settings, SettingsSource};
 

@@ -6,12 +6,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use admin::output::write_line;
 use anyhow::{Context as _, Result, bail};
 use clap::Parser;
 use config::Properties;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
+use terminal::output::write_line;
 
 use crate::server::ServerArguments;
 

@@ -8,12 +8,12 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use admin::output::{note, write_line};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{Args, Parser};
 use config::security::FirstUser;
 use config::{ServerConfig, metadata_version};
 use storage::{MetaProperties, RealFileSystem, create_dir_durably, write_file_atomically};
+use terminal::output::{note, write_line};
 use types::{DirectoryId, random_uuid};
 
 use crate::kafka_format::KafkaFormat;

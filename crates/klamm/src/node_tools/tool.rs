@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use admin::output::report_error;
 use anyhow::Result;
+use terminal::output::report_error;
 
 use super::{server_start, server_stop, storage};
 

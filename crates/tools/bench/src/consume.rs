@@ -2,9 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use admin::clients::{CODECS, Quiet};
-use admin::output::table;
-use admin::size::parse_record_size;
 use admin::words::thousands;
 use anyhow::{Result, bail};
 use clap::Args;
@@ -12,6 +9,9 @@ use rdkafka::consumer::BaseConsumer;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Message as _;
 use serde::Serialize;
+use terminal::clients::{CODECS, Quiet};
+use terminal::output::table;
+use terminal::size::parse_record_size;
 
 use super::batches::fetch_and_discard;
 use super::produce::{PARTITIONS, SIZE, write_records};

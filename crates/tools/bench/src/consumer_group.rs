@@ -4,13 +4,13 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use admin::clients::Quiet;
-use admin::relay::CreateClient as _;
-use admin::stop_signal::StopSignal;
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::message::Message as _;
+use terminal::clients::Quiet;
+use terminal::relay::CreateClient as _;
+use terminal::stop_signal::StopSignal;
 
 use super::consume::stored;
 use super::enough::EndConditions;

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use admin::clients::Quiet;
-use admin::duration::parse_duration;
-use admin::size::parse_record_size;
 use admin::words::thousands;
 use anyhow::{Result, bail};
 use clap::Args;
 use rdkafka::consumer::BaseConsumer;
 use rdkafka::message::Message as _;
 use serde::Serialize;
+use terminal::clients::Quiet;
+use terminal::duration::parse_duration;
+use terminal::size::parse_record_size;
 
 use super::enough::{EndConditions, fraction};
 use super::latencies::{Latencies, Percentiles, latency_table};

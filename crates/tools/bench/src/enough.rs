@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use admin::duration::parse_duration;
 use clap::Args;
+use terminal::duration::parse_duration;
 
 /// The duration of a measurement if neither `--count` nor `--duration` is given.
 const DURATION: Duration = Duration::from_secs(10);

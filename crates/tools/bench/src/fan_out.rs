@@ -4,15 +4,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{Scope, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 
-use admin::clients::Quiet;
-use admin::file_limit::raise_file_limit;
-use admin::size::parse_record_size;
 use admin::words::thousands;
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use rdkafka::consumer::BaseConsumer;
 use rdkafka::message::Message as _;
 use serde::Serialize;
+use terminal::clients::Quiet;
+use terminal::file_limit::raise_file_limit;
+use terminal::size::parse_record_size;
 
 use super::enough::EndConditions;
 use super::latencies::{Latencies, Percentiles, latency_table};

@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
-use admin::output::table;
 use admin::words::thousands;
 use hdrhistogram::Histogram;
 use serde::Serialize;
+use terminal::output::table;
 
 /// The histogram's precision. Two digits give 128 bins per power of two, so a percentile is less than 1 % too high.
 const SIGNIFICANT_DIGITS: u8 = 2;

@@ -5,12 +5,12 @@
 
 use std::time::{Duration, Instant};
 
-use admin::duration::parse_duration;
-use admin::size::parse_record_size;
 use admin::words::thousands;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use terminal::duration::parse_duration;
+use terminal::size::parse_record_size;
 
 use super::enough::{EndConditions, fraction};
 use super::latencies::{Latencies, Percentiles, latency_table};

@@ -3,13 +3,13 @@
 use std::num::NonZeroU64;
 use std::time::{Duration, Instant};
 
-use admin::clients::CODECS;
-use admin::output::table;
-use admin::size::parse_record_size;
 use admin::words::thousands;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use terminal::clients::CODECS;
+use terminal::output::table;
+use terminal::size::parse_record_size;
 
 use super::batches::{PreparedBatch, send_prepared};
 use super::enough::EndConditions;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use admin::clients::Quiet;
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use terminal::clients::Quiet;
+use terminal::relay::CreateClient as _;
 
 use super::target::Session;
 

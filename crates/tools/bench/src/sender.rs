@@ -6,9 +6,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::Thread;
 use std::time::{Duration, Instant};
 
-use admin::clients::UnreachableNote;
-use admin::relay::CreateClient as _;
-use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, anyhow, bail};
 use parking_lot::Mutex;
 use rdkafka::client::ClientContext;
@@ -16,6 +13,9 @@ use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::DeliveryResult;
 use rdkafka::producer::{BaseRecord, NoCustomPartitioner, ProducerContext, ThreadedProducer};
+use terminal::clients::UnreachableNote;
+use terminal::relay::CreateClient as _;
+use terminal::stop_signal::StopSignal;
 
 use super::latencies::Latencies;
 use super::target::Session;

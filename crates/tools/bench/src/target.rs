@@ -2,17 +2,17 @@
 
 use std::time::{Duration, Instant};
 
-use admin::cluster_state::ClusterState;
 use admin::connection::{CLIENT_ID, Connection};
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, note};
-use admin::pair::parse_pair;
-use admin::progress::Progress;
-use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use rdkafka::ClientConfig;
 use serde::Serialize;
+use terminal::cluster_state::ClusterState;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, note};
+use terminal::pair::parse_pair;
+use terminal::progress::Progress;
+use terminal::stop_signal::StopSignal;
 
 /// The name prefix of the topics that a benchmark creates.
 const PREFIX: &str = "klamm-bench";

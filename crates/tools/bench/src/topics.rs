@@ -6,11 +6,11 @@
 
 use std::time::Instant;
 
-use admin::output::table;
 use admin::words::thousands;
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
+use terminal::output::table;
 
 use super::latencies::{Latencies, Percentiles};
 use super::sender::Sender;

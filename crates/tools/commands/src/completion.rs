@@ -1,9 +1,9 @@
 //! `klamm completion`: prints a shell script that completes Klamm's commands and options.
 
-use admin::output::write_bytes;
 use anyhow::Result;
 use clap::Args;
 use clap_complete::{Shell, generate};
+use terminal::output::write_bytes;
 
 /// `klamm completion`.
 #[derive(Debug, Args)]

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::program::runtime;
-use admin::size::parse_milliseconds;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::Args;
 use http_client::{Request, Uri};
+use terminal::program::runtime;
+use terminal::size::parse_milliseconds;
 
 /// The maximum number of bytes to read from a response. A health page has only a few lines.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::cluster::{findings_in, inspection_request};
-use admin::connection_options::ConnectionArgs;
-use admin::duration::parse_duration;
 use admin::error_advice::accepted;
-use admin::output::{Output, note};
 use anyhow::{Context as _, Result};
 use chrono::{DateTime, SecondsFormat};
 use clap::{Args, Subcommand};
 use metadata::proto::{CopyLoss, Finding, FindingKind, MakePointRequest, MakePointResponse};
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::duration::parse_duration;
+use terminal::output::{Output, note};
 use types::Check;
 use wire::OwnCall as _;
 

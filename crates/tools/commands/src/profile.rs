@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
-use admin::output::{Output, table, write_line};
-use admin::pair::parse_pair;
-use admin::profiles::{Profiles, SERVERS};
 use admin::words::or_dash;
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use terminal::output::{Output, table, write_line};
+use terminal::pair::parse_pair;
+use terminal::profiles::{Profiles, SERVERS};
 
 /// Commands for profiles.
 #[derive(Debug, Subcommand)]

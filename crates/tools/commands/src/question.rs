@@ -2,8 +2,8 @@
 
 use std::io::{self, IsTerminal as _};
 
-use admin::output::note;
 use anyhow::{Result, bail};
+use terminal::output::note;
 
 /// Whether the operator answers yes. `None` without a terminal.
 pub(crate) fn ask(question: &str) -> Result<Option<bool>> {

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, table};
-use admin::pair::parse_pair;
 use admin::quotas::{IP_QUOTAS, NameFilter, Quotas, USER_QUOTAS, alter_quotas, describe_quotas};
-use admin::size::plain_value;
 use anyhow::{Result, bail, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
+use terminal::pair::parse_pair;
+use terminal::size::plain_value;
 use tokio::runtime::Runtime;
 
 /// The entity types, by their names in the protocol.

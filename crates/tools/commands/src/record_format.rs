@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use admin::clients::RawHeaders;
 use admin::record_json::RecordJson;
 use serde_json::Value;
+use terminal::clients::RawHeaders;
 
 /// The key or the value of a record.
 #[derive(Debug, Default)]

@@ -6,8 +6,8 @@
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{FoundOffsets, TopicPartition, current_leaders, offsets_at};
-use admin::point_in_time::{SMALL_NUMBERS_END, parse_time};
 use anyhow::{Result, ensure};
+use terminal::point_in_time::{SMALL_NUMBERS_END, parse_time};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RecordTime {

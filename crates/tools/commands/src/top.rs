@@ -5,12 +5,9 @@ use std::time::Duration;
 
 use admin::advice::completed;
 use admin::brokers::Brokers;
-use admin::choices::Choice as _;
 use admin::command_line::CommandLine;
-use admin::connection_options::ConnectionArgs;
 use admin::explain::explain;
 use admin::mirrors::bytes_text;
-use admin::output::{Output, table, write_bytes, write_line};
 use admin::printable::printable;
 use admin::usage::{By, NO_USAGE, Order, UsageReport};
 use admin::words::join_ids;
@@ -18,6 +15,9 @@ use anyhow::{Context as _, Result};
 use clap::Args;
 use metadata::proto::Usage;
 use serde::Serialize;
+use terminal::choices::Choice as _;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table, write_bytes, write_line};
 
 const REFRESH: Duration = Duration::from_secs(2);
 /// So many rows fit on a terminal of 24 lines.

@@ -4,12 +4,6 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 
 use admin::connection::{CLIENT_ID, Connection};
-use admin::connection_options::ConnectionArgs;
-use admin::file_limit::raise_file_limit;
-use admin::output::{note, write_line};
-use admin::program::runtime;
-use admin::registry_option::RegistryOption;
-use admin::stop_signal::StopSignal;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::Args;
@@ -17,6 +11,12 @@ use client::ConnectError;
 use config::Endpoint;
 use config::security::{Mechanism, Secret, Setting, Store, Subnet, TlsConfig};
 use futures::future::select_ok;
+use terminal::connection_options::ConnectionArgs;
+use terminal::file_limit::raise_file_limit;
+use terminal::output::{note, write_line};
+use terminal::program::runtime;
+use terminal::registry_option::RegistryOption;
+use terminal::stop_signal::StopSignal;
 use tokio::time::timeout;
 use wire::{FrameError, NotKafka};
 

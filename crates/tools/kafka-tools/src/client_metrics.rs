@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs, config_resources, describe_each};
 use admin::connection::Connection;
-use admin::output::write_line;
 use admin::printable::printable;
 use anyhow::{Context as _, Result, bail};
+use terminal::output::write_line;
 use types::{TopicId, random_uuid};
 
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use admin::brokers::describe_cluster;
 use admin::error_advice::accepted;
-use admin::output::write_line;
 use anyhow::{Result, bail};
+use terminal::output::write_line;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{BrokerId, DescribeClusterResponse, UnregisterBrokerRequest};
 

@@ -5,10 +5,10 @@ use std::process::ExitCode;
 
 use admin::connection::Connection;
 use admin::error_advice::accepted;
-use admin::output::{write_bytes, write_line};
 use anyhow::{Context as _, Error, Result};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use chrono::DateTime;
+use terminal::output::{write_bytes, write_line};
 use wire::messages::create_delegation_token_request::CreatableRenewers;
 use wire::messages::describe_delegation_token_request::DescribeDelegationTokenOwner;
 use wire::messages::{

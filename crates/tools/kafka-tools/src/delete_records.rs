@@ -6,12 +6,12 @@ use std::process::ExitCode;
 
 use admin::brokers::Brokers;
 use admin::groups::TopicPartition;
-use admin::output::write_line;
 use admin::partitions::leaders;
 use admin::text_files::{parse_json, read_text};
 use admin::topics::delete_records;
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
+use terminal::output::write_line;
 
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::exception;

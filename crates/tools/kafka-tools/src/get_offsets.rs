@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{EARLIEST, LATEST, TopicPartition, offsets_at};
-use admin::output::{note, write_line};
 use admin::partitions::leaders;
 use anyhow::{Error, Result, bail};
+use terminal::output::{note, write_line};
 
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::{exception, message_of};

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{ListedGroup, listed_groups};
-use admin::output::write_line;
 use anyhow::{Context as _, Result};
+use terminal::output::write_line;
 
 use crate::toolkit::columns::{padded, width};
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};

@@ -6,11 +6,11 @@ use std::process::ExitCode;
 
 use admin::brokers::Brokers;
 use admin::groups::TopicPartition;
-use admin::output::write_line;
 use admin::partitions::{Election, ElectionType, elect_leaders};
 use admin::text_files::{parse_json, read_text};
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
+use terminal::output::write_line;
 
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with, old_command_config};
 use crate::toolkit::kafka_words::exception_of;

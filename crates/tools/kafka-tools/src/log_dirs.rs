@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use admin::brokers::Brokers;
-use admin::output::write_line;
 use admin::partitions::{LogDir, describe_log_dirs};
 use anyhow::{Context as _, Result, bail};
 use serde::Serialize;
+use terminal::output::write_line;
 
 use crate::toolkit::columns::joined;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};

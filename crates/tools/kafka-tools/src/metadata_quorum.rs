@@ -5,9 +5,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use admin::brokers::describe_cluster;
 use admin::connection::host_port;
-use admin::output::write_line;
 use admin::quorum::quorum_state;
 use anyhow::{Context as _, Result, bail};
+use terminal::output::write_line;
 use types::DirectoryId;
 use wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 

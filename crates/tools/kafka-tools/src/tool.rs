@@ -4,9 +4,9 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use admin::output::{note, write_line};
-use admin::program::{is_broken_pipe, runtime};
 use anyhow::{Context as _, Result, bail};
+use terminal::output::{note, write_line};
+use terminal::program::{is_broken_pipe, runtime};
 
 use super::tool_table::{LIKE_ARGPARSE, TOOLS, Tool, UNSERVED};
 use crate::toolkit::kafka_words::message_of;
@@ -144,7 +144,7 @@ fn execute(tool: &Tool, arguments: Vec<String>) -> Result<ExitCode> {
         return Err(UsageError::of(format!("unrecognized arguments: '{word}'")));
     }
     let ended = (tool.run)(&options, &runtime()?);
-    admin::relay::finish().and(ended)
+    terminal::relay::finish().and(ended)
 }
 
 #[cfg(test)]

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use admin::duration::parse_duration;
-use admin::local_security::LocalSecurity;
 use anyhow::{Result, ensure};
 use clap::Args;
 use processes::{NodeOptions, Trail};
+use terminal::duration::parse_duration;
+use terminal::local_security::LocalSecurity;
 
 use super::chaos::{Commands, FaultKind};
 

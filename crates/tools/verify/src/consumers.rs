@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use admin::relay::CreateClient as _;
 use anyhow::{Result, anyhow};
 use history::Event;
 use rdkafka::client::ClientContext;
@@ -14,6 +13,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use terminal::relay::CreateClient as _;
 
 use super::closing::{CloseWatch, close, close_and_check, watched};
 use super::mirror::Mover;

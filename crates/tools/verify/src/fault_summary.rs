@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use admin::output::table;
 use admin::words::or_dash;
 use history::{Gap, Phase, Timeline};
 use serde::Serialize;
+use terminal::output::table;
 
 use super::summary::ms;
 

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, bail};
 use history::Event;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::message::Message as _;
+use terminal::relay::CreateClient as _;
 
 use super::closing::close_and_check;
 use super::consumers::{Quiet, assigned_consumer, next_offset, note_refusal};

@@ -9,8 +9,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use admin::duration::deadline_in;
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result};
 use history::{CommitOutcome, Event};
 use rdkafka::client::ClientContext;
@@ -19,6 +17,8 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerContext
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use rdkafka::types::RDKafkaRespErr;
+use terminal::duration::deadline_in;
+use terminal::relay::CreateClient as _;
 
 use super::closing::{CloseWatch, close, close_and_check, watched};
 use super::consumers::{Quiet, beginnings, first_behind, join, next_offset, note_refusal};

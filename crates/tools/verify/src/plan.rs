@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::cluster_state::ClusterState;
 use admin::connection::{CLIENT_ID, Connection};
 use anyhow::Result;
 use rdkafka::ClientConfig;
 use rdkafka::config::RDKafkaLogLevel;
+use terminal::cluster_state::ClusterState;
 
 use crate::mirror::{Mover, Moves};
 use crate::queue::QueueSetup;

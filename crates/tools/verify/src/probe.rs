@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::duration::deadline_in;
 use admin::error_advice::accepted;
 use admin::groups::{EARLIEST, LATEST, TopicPartition, offsets_at};
 use admin::message_fields::topic_name;
-use admin::program::runtime;
 use anyhow::{Context as _, Error, Result, bail};
 use history::{Event, Property};
 use records::{Batch, Tail, batches};
+use terminal::duration::deadline_in;
+use terminal::program::runtime;
 use tokio::runtime::Runtime;
 use types::Uuid;
 use wire::messages::FetchRequest;

@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, anyhow};
 use history::{Event, Identity, Records};
 use rand::rngs::SmallRng;
@@ -18,6 +17,7 @@ use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message as _};
 use rdkafka::producer::{BaseRecord, NoCustomPartitioner, Producer as _, ProducerContext, ThreadedProducer};
+use terminal::relay::CreateClient as _;
 
 use super::mirror::Mover;
 use super::plan::{ANSWERS_WITHIN, Plan};

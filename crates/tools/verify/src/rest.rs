@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use admin::connection::Connection;
-use admin::program::runtime;
 use anyhow::{Result, bail};
 use commands::{Problem, cluster_problems};
+use terminal::program::runtime;
 
 use crate::probe::{Probe, until};
 use crate::replica_files::ReplicaFiles;

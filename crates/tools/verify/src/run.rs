@@ -4,13 +4,13 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use admin::cluster_state::ClusterState;
 use admin::connection::Connection;
-use admin::progress::Progress;
-use admin::stop_signal::StopSignal;
 use admin::words::thousands;
 use anyhow::{Context as _, Result, bail};
 use history::{Event, ReaderKind};
+use terminal::cluster_state::ClusterState;
+use terminal::progress::Progress;
+use terminal::stop_signal::StopSignal;
 
 use super::administrator::Administering;
 use super::chaos::{Injecting, Injector};

@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use access::{Acl, Operation, PatternType, Permission, ResourceType};
 use admin::acls::create_acls;
 use admin::connection::Connection;
-use admin::local_security::{APP, LocalSecurity};
-use admin::output::note;
-use admin::program::runtime;
-use admin::progress::Progress;
-use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail};
 use processes::{Layout, LocalCluster, NodeProcess, PortChoice, Trail};
+use terminal::local_security::{APP, LocalSecurity};
+use terminal::output::note;
+use terminal::program::runtime;
+use terminal::progress::Progress;
+use terminal::stop_signal::StopSignal;
 
 use crate::chaos::Network;
 use crate::chaos_args::ChaosArgs;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use admin::progress::Progress;
 use admin::words::thousands;
 use anyhow::Result;
+use terminal::progress::Progress;
 use tokio::task::JoinSet;
 
 /// The time limit for a connection or a response.

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use records::{BatchBuilder, Compression, NewRecord};
+use terminal::stop_signal::StopSignal;
 use tokio::runtime::Runtime;
 use types::TimestampMs;
 
@@ -112,8 +112,8 @@ impl Run {
 
 #[cfg(test)]
 mod tests {
-    use admin::clients::CODECS;
     use records::Batch;
+    use terminal::clients::CODECS;
 
     use super::*;
 

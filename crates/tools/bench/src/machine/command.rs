@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use admin::file_limit::raise_file_limit;
-use admin::output::{Output, table};
-use admin::size::{parse_bytes, parse_record_size};
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
+use terminal::file_limit::raise_file_limit;
+use terminal::output::{Output, table};
+use terminal::size::{parse_bytes, parse_record_size};
 
 use super::copies::{self, Party, Replicas};
 use crate::batches::PreparedBatch;

@@ -2,10 +2,10 @@
 
 use access::{Operation, Permission, WILDCARD};
 use admin::acls::{Grant, Roles, create_acls, parse_operation};
-use admin::connection_options::BrokerOrController;
-use admin::output::Output;
 use anyhow::{Result, ensure};
 use clap::Args;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::Output;
 
 use super::names::{OPTIONS, Resources};
 use super::rows::write_acls;

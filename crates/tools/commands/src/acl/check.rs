@@ -5,11 +5,11 @@ use std::net::IpAddr;
 use access::{Action, Operation, PatternType, Resource};
 use admin::acls::{Decision, Question, describe_acls, parse_operation, principal};
 use admin::cluster::View;
-use admin::connection_options::BrokerOrController;
-use admin::output::Output;
 use admin::printable::printable;
 use anyhow::{Result, bail, ensure};
 use clap::Args;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::Output;
 
 use super::names::{OPTIONS, Resources};
 

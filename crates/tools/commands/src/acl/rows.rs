@@ -2,8 +2,8 @@
 
 use access::Acl;
 use admin::acls::{cells, json_of};
-use admin::output::{Output, table};
 use anyhow::Result;
+use terminal::output::{Output, table};
 
 /// Writes the ACLs in the chosen format.
 pub(super) fn write_acls(output: &Output, acls: &[Acl]) -> Result<()> {

@@ -2,10 +2,10 @@
 
 use access::{AclFilter, Operation, PatternFilter, Permission};
 use admin::acls::{delete_acls, describe_acls, parse_operation, principal};
-use admin::connection_options::BrokerOrController;
-use admin::output::{Output, note};
 use anyhow::{Result, ensure};
 use clap::Args;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::{Output, note};
 
 use super::names::{OPTIONS, Resources};
 use super::rows::write_acls;

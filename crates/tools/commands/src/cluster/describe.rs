@@ -5,12 +5,12 @@ use admin::advice::completed;
 use admin::cluster::{ClusterDescription, NodeDescription, QuorumState};
 use admin::command_line::CommandLine;
 use admin::connection::Connection;
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, table};
 use admin::printable::printable;
 use admin::words::or_dash;
 use anyhow::{Result, bail};
 use clap::Args;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
 
 use super::jobs::status_lines;
 

@@ -7,17 +7,17 @@ use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::LeftBehind;
 use admin::connection::Connection;
-use admin::duration::deadline_in;
 use admin::groups::TopicPartition;
-use admin::output::{Output, note, table};
 use admin::partitions::{
     Candidate, DrainPlan, Moves, PlacedPartition, Reassignment, Stuck, carry_out, describe_log_dirs,
     list_reassignments, plan_drain, replicas_of,
 };
-use admin::progress::Progress;
 use admin::words::join_ids;
 use anyhow::{Result, bail, ensure};
 use serde::Serialize;
+use terminal::duration::deadline_in;
+use terminal::output::{Output, note, table};
+use terminal::progress::Progress;
 use types::Check;
 use wire::messages::MetadataResponse;
 

@@ -1,14 +1,14 @@
 //! `klamm cluster elect`: runs preferred or unclean leader elections.
 
 use admin::brokers::Brokers;
-use admin::choices::Choice as _;
-use admin::connection_options::ConnectionArgs;
 use admin::groups::TopicPartition;
-use admin::output::{Output, table};
 use admin::partitions::{Election, ElectionType, elect_leaders, parse_place};
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
+use terminal::choices::Choice as _;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
 
 /// `klamm cluster elect`.
 #[derive(Debug, Args)]

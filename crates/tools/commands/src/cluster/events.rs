@@ -1,13 +1,13 @@
 //! `klamm cluster events`: shows what has happened in the cluster.
 
 use admin::cluster::events::{KINDS, NO_LIST, NOT_LISTED, RecentEvents, events_call, events_in};
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, table};
-use admin::point_in_time::parse_time;
 use admin::words::{or_dash, utc_text};
 use anyhow::{Context as _, Result};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
+use terminal::point_in_time::parse_time;
 use wire::OwnCall as _;
 
 /// The number of events in a table without `--since`.

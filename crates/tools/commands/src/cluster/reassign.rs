@@ -6,20 +6,20 @@ use std::time::{Duration, Instant};
 
 use admin::balance::{describe_request, status_in};
 use admin::brokers::Brokers;
-use admin::connection_options::BrokerOrController;
 use admin::controllers::USE_A_BROKER;
-use admin::duration::{deadline_in, parse_duration};
 use admin::groups::TopicPartition;
-use admin::output::{Output, note, table};
 use admin::partitions::{
     Moves, PlannedReplicas, Reassignment, alter_reassignments, as_targets, carry_out, list_reassignments, parse_move,
     parse_place, read_plan_file,
 };
-use admin::progress::Progress;
 use admin::words::join_ids;
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::BrokerOrController;
+use terminal::duration::{deadline_in, parse_duration};
+use terminal::output::{Output, note, table};
+use terminal::progress::Progress;
 
 /// `klamm cluster reassign`.
 #[derive(Debug, Args)]

@@ -6,13 +6,13 @@ use admin::advice::completed;
 use admin::balance::{BalanceStatus, NoBalancer, describe_request, status_in};
 use admin::brokers::Brokers;
 use admin::cluster::{LeftBehind, NodeDescription, ask_findings, reach_quorum};
-use admin::connection_options::ConnectionArgs;
-use admin::output::Output;
 use admin::quorum::QuorumReplica;
 use admin::topics::{TopicDescription, describe_topics, last_kept_logs};
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::Output;
 use types::{Answer, Check};
 
 /// `klamm cluster safe-to-remove`.

@@ -8,11 +8,11 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::{StopCheck, Verdict, reach_quorum};
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, table};
 use admin::topics::{MIN_ISR, describe_topics, min_isr_of};
 use anyhow::{Result, bail};
 use clap::Args;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
 use types::{Answer, Check};
 
 /// The maximum number of partitions to list in the text output. The JSON output has all of them.

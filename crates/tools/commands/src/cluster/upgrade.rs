@@ -6,13 +6,13 @@ use std::io;
 use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
-use admin::connection_options::BrokerOrController;
 use admin::error_advice::accepted;
-use admin::output::{note, write_line};
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 use metadata::levels::{LEVEL_FEATURE, Level};
 use metadata::undo::KEEP_MS;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::{note, write_line};
 use wire::messages::UpdateFeaturesRequest;
 use wire::messages::update_features_request::FeatureUpdateKey;
 

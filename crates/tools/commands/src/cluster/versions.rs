@@ -3,11 +3,11 @@
 use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
-use admin::connection_options::BrokerOrController;
-use admin::output::{Output, table};
 use admin::words::or_dash;
 use anyhow::Result;
 use clap::Args;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::{Output, table};
 
 /// `klamm cluster versions`.
 #[derive(Debug, Args)]

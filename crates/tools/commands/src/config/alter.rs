@@ -2,14 +2,14 @@
 
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigOperation, ResourceType, alter_configs};
-use admin::connection_options::BrokerOrController;
 use admin::groups::{DEAD_LETTER_TOPIC, QueueSettings};
-use admin::output::{Output, note};
-use admin::pair::parse_config;
 use admin::printable::printable;
 use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::{Output, note};
+use terminal::pair::parse_config;
 
 use super::config_command::Subject;
 

@@ -1,9 +1,9 @@
 //! The commands of `klamm config`, and the arguments that name a resource.
 
-use admin::choices::Choice as _;
 use admin::configs::{ConfigResource, ResourceType};
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
+use terminal::choices::Choice as _;
 use tokio::runtime::Runtime;
 
 use super::alter::AlterArgs;

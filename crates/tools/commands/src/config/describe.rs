@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use admin::brokers::Brokers;
 use admin::configs::{ConfigEntry, ConfigResource, ResourceType, config_resources, describe_each};
 use admin::connection::Connection;
-use admin::connection_options::BrokerOrController;
 use admin::groups::listed_groups;
-use admin::output::{Output, table};
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::{Output, table};
 use wire::messages::MetadataResponse;
 
 use super::config_command::Subject;

@@ -9,10 +9,10 @@ use admin::groups::{
     EARLIEST, LATEST, SHARE, STREAMS, TopicPartition, committed_offsets, leaders_of, listed_groups, offsets_at,
     share_offsets,
 };
-use admin::output::note;
-use admin::program::{is_broken_pipe, is_output_closed};
 use admin::words::thousands;
 use anyhow::{Error, Result, anyhow};
+use terminal::output::note;
+use terminal::program::{is_broken_pipe, is_output_closed};
 use tokio::time::timeout;
 
 use super::consume_command::{ConsumeArgs, topics_of};

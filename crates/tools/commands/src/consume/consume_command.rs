@@ -6,21 +6,21 @@
 
 use std::process::ExitCode;
 
-use admin::clients::{NO_GROUP, Quiet, RawHeaders, is_group_refused};
 use admin::connection::{CLIENT_ID, Cluster};
-use admin::connection_options::ConnectionArgs;
 use admin::groups::TopicPartition;
 use admin::message_fields::str_bytes;
-use admin::output::{Output, note};
-use admin::pair::parse_pair;
-use admin::relay::CreateClient as _;
-use admin::stop_signal::StopSignal;
 use admin::topics::{TopicDescription, describe_topics};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::Args;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use terminal::clients::{NO_GROUP, Quiet, RawHeaders, is_group_refused};
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, note};
+use terminal::pair::parse_pair;
+use terminal::relay::CreateClient as _;
+use terminal::stop_signal::StopSignal;
 use tokio::runtime::Runtime;
 use types::{ErrorCode, shell};
 use wire::messages::FindCoordinatorRequest;

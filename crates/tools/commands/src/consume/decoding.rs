@@ -4,15 +4,15 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _};
 
-use admin::clients::RawHeaders;
 use admin::connection::Connection;
-use admin::output::note;
 use admin::printable::printable;
-use admin::registry_option::RegistryOption;
 use admin::schemas::{Decoder, Framed};
 use anyhow::{Result, ensure};
 use clap::Args;
 use schema::framing::{KEY_HEADER, SchemaId, VALUE_HEADER};
+use terminal::clients::RawHeaders;
+use terminal::output::note;
+use terminal::registry_option::RegistryOption;
 
 use crate::record_format::{Part, Parts};
 

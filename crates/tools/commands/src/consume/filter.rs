@@ -2,11 +2,11 @@
 
 use std::cell::Cell;
 
-use admin::clients::RawHeaders;
-use admin::pair::parse_pair;
 use admin::printable::starts_binary;
 use clap::Args;
 use regex::bytes::Regex;
+use terminal::clients::RawHeaders;
+use terminal::pair::parse_pair;
 
 use crate::record_format::Parts;
 

@@ -7,14 +7,14 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use admin::clients::{Quiet, is_group_refused, is_passing};
 use admin::groups::TopicPartition;
-use admin::output::write_bytes;
 use anyhow::{Result, anyhow};
 use rdkafka::consumer::{Consumer as _, StreamConsumer};
 use rdkafka::error::KafkaError;
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::Offset;
+use terminal::clients::{Quiet, is_group_refused, is_passing};
+use terminal::output::write_bytes;
 use tokio::time::{Instant, timeout_at};
 
 use super::consume_command::ConsumeArgs;

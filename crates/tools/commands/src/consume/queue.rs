@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::groups::{LATEST, TopicPartition, current_leaders, offsets_at, share_offsets};
-use admin::output::{note, write_bytes};
-use admin::program::is_output_closed;
 use admin::share_consumer::{Ack, AckOutcome, AcquireMode, ShareConsumer, ShareOptions, ShareRecord};
-use admin::stop_signal::StopSignal;
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
 use rdkafka::message::{Header, OwnedHeaders, OwnedMessage, Timestamp};
+use terminal::output::{note, write_bytes};
+use terminal::program::is_output_closed;
+use terminal::stop_signal::StopSignal;
 
 use super::advice::note_closed_output;
 use super::consume_command::ConsumeArgs;

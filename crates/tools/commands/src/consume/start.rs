@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use admin::clients::Quiet;
 use admin::groups::TopicPartition;
-use admin::output::note;
 use anyhow::{Context as _, Result};
 use rdkafka::consumer::{Consumer as _, StreamConsumer};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use terminal::clients::Quiet;
+use terminal::output::note;
 
 /// The first record to read in each partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

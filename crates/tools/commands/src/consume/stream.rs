@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use admin::clients::{Printed, Quiet, is_group_refused, is_passing};
 use admin::groups::TopicPartition;
-use admin::output::note;
-use admin::program::is_output_closed;
-use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Message as _;
+use terminal::clients::{Printed, Quiet, is_group_refused, is_passing};
+use terminal::output::note;
+use terminal::program::is_output_closed;
+use terminal::stop_signal::StopSignal;
 
 use super::advice::note_closed_output;
 use super::consume_command::{ConsumeArgs, topics_of};

@@ -1,13 +1,13 @@
 //! `klamm group delete`.
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
 use admin::groups::delete_group;
-use admin::output::Output;
 use admin::printable::printable;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::Output;
 
 use super::undo::UndoHint;
 

@@ -1,14 +1,14 @@
 //! `klamm group delete-offsets`.
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
 use admin::groups::{delete_offsets, listed_groups};
 use admin::mirrors::counted;
-use admin::output::Output;
 use admin::printable::printable;
 use anyhow::{Context as _, Result};
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::Output;
 
 use super::undo::UndoHint;
 

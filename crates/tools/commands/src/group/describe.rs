@@ -7,18 +7,18 @@ use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
 use admin::connection::Connection;
-use admin::connection_options::ConnectionArgs;
-use admin::duration::parse_duration;
 use admin::groups::{
     Ages, CauseKind, Diagnosis, GroupDescription, GroupPartition, Patience, Progress, RecordPlace, Subject,
     describe_group, diagnose, listed_groups,
 };
-use admin::output::{Output, note, table};
 use admin::printable::printable;
 use admin::words::or_dash;
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::duration::parse_duration;
+use terminal::output::{Output, note, table};
 
 use super::age::age;
 use super::{queue, streams};

@@ -1,11 +1,11 @@
 //! `klamm group list`.
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
 use admin::groups::listed_groups;
-use admin::output::{Output, table};
 use anyhow::Result;
 use clap::Args;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
 
 /// `klamm group list`.
 #[derive(Debug, Args)]

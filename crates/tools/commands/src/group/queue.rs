@@ -2,9 +2,9 @@
 
 use admin::advice::completed;
 use admin::groups::{ACQUIRED, DELAYED, GroupMember, InFlight, Queue, QueueSettings};
-use admin::output::table;
 use admin::printable::printable;
 use admin::words::or_dash;
+use terminal::output::table;
 
 use super::age::age;
 

@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
-use admin::duration::parse_duration;
 use admin::groups::{Reset, ResetPlan, ResetTarget};
-use admin::output::{Output, note, table};
 use admin::words::{or_dash, utc_text};
 use anyhow::Result;
 use clap::{ArgGroup, Args};
+use terminal::connection_options::ConnectionArgs;
+use terminal::duration::parse_duration;
+use terminal::output::{Output, note, table};
 
 use super::undo::UndoHint;
 use crate::record_time::RecordTime;

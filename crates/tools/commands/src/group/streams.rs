@@ -1,9 +1,9 @@
 //! The table of `klamm group describe` for streams groups.
 
 use admin::groups::{Streams, task_list};
-use admin::output::table;
 use admin::printable::printable;
 use admin::words::or_dash;
+use terminal::output::table;
 
 /// The table of tasks and the status. `None` for a group without members.
 pub(super) fn text(streams: &Streams) -> Option<String> {

@@ -1,14 +1,14 @@
 //! `klamm group undo`, and the hint at it after a reset or a deletion.
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
 use admin::groups::{ResetPlan, SavedChange, saved_offsets};
-use admin::output::{Output, note, table};
-use admin::point_in_time::parse_time;
 use admin::words::utc_text;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, note, table};
+use terminal::point_in_time::parse_time;
 use types::shell;
 
 use super::reset_offsets::plan_text;

@@ -1,11 +1,11 @@
 //! `klamm log discard`: deletes logs that brokers have set aside.
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
-use admin::output::Output;
 use anyhow::{Result, ensure};
 use clap::Args;
 use metadata::proto::set_aside_call::Call;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::Output;
 
 use super::set_aside::{aside_logs, call_about};
 

@@ -6,9 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::brokers::{Brokers, describe_cluster};
 use admin::cluster::AsideLog;
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, note, table};
-use admin::pair::parse_config;
 use admin::topics::{Accepted, RecoveryPlan, wait_for_leaders};
 use admin::words::join_ids;
 use anyhow::{Context as _, Result, bail, ensure};
@@ -16,6 +13,9 @@ use clap::Args;
 use metadata::proto::set_aside_call::Call;
 use metadata::proto::{ConfigEntry, OutlookRequest, RescueTopicRequest, TransactionFate};
 use metadata::rescue_plan::{Candidate, KEEPING, in_rescue_order, is_ambiguous, logs_meant, topic_losing_offsets};
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, note, table};
+use terminal::pair::parse_config;
 use types::TopicId;
 
 use super::rescue_steps::{Rescue, Rescued, any_of, carry_out, inspect, set_namesakes_aside};

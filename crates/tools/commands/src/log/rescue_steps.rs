@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::brokers::Brokers;
 use admin::cluster::AsideLog;
-use admin::output::note;
 use admin::topics::RecoveryPlan;
 use anyhow::{Context as _, Result};
 use metadata::proto::set_aside_call::Call;
@@ -13,6 +12,7 @@ use metadata::proto::{ConfigEntry, RescueTopicRequest, SetAsidePaths, SetTopicAs
 use metadata::record::uuid_bytes;
 use metadata::rescue_plan::{Candidate, Plan, plan};
 use serde::Serialize;
+use terminal::output::note;
 use types::TopicId;
 
 use super::set_aside::{aside_logs, call, call_about};

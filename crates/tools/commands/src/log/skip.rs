@@ -2,15 +2,15 @@
 
 use admin::brokers::Brokers;
 use admin::cluster::{findings_in, inspection_request};
-use admin::connection_options::ConnectionArgs;
 use admin::error_advice::accepted;
 use admin::groups::TopicPartition;
-use admin::output::Output;
 use admin::partitions::parse_place;
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use metadata::proto::{FindingKind, SkipDamageRequest};
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::Output;
 use wire::OwnCall as _;
 
 /// `klamm log skip`.

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use admin::command_line::CommandLine;
 use admin::connection::Connection;
-use admin::connection_options::ConnectionArgs;
 use admin::mirrors::{GivenSettings, MirrorClient, MirrorStatus, Sides};
-use admin::output::Output;
 use anyhow::Result;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::Output;
 
 /// A mirror of a cluster.
 #[derive(Debug, Args)]

@@ -5,9 +5,9 @@ use admin::mirrors::{
     Call, CheckMirror, Compared, Finding, MirrorReply, Severity, bytes_text, check_of, compare_records, counted,
     shared_producer_ids,
 };
-use admin::progress::Progress;
 use anyhow::{Result, bail};
 use clap::Args;
+use terminal::progress::Progress;
 use types::Answer;
 
 use super::arguments::{Selected, SourceAccess};

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use admin::command_line::CommandLine;
 use admin::mirrors::{Call, ConfigureMirror, GivenSettings, MirrorError, Severity};
-use admin::pair::parse_config;
 use anyhow::{Error, Result, ensure};
 use clap::Args;
+use terminal::pair::parse_config;
 use types::ErrorCode;
 
 use super::arguments::Named;

@@ -1,13 +1,13 @@
 //! `klamm mirror copy-back`. The exit code is 0 if clients can return to the source.
 
 use admin::advice::completed;
-use admin::choices::Choice as _;
 use admin::mirrors::{CopiedBack, Further, ReturningGroups, copy_back, counted};
-use admin::output::table;
-use admin::progress::Progress;
 use admin::words::thousands;
 use anyhow::{Result, ensure};
 use clap::Args;
+use terminal::choices::Choice as _;
+use terminal::output::table;
+use terminal::progress::Progress;
 use types::Answer;
 
 use super::arguments::{Selected, SourceAccess};

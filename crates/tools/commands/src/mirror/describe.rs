@@ -1,13 +1,13 @@
 //! `klamm mirror list` and `describe`.
 
 use admin::advice::completed;
-use admin::connection_options::ConnectionArgs;
 use admin::mirrors::{MirrorClient, MirrorStatus, State, Totals, bytes_text, counted, seconds_text};
-use admin::output::{Output, table};
 use admin::printable::printable;
 use admin::words::{or_dash, thousands};
 use anyhow::Result;
 use clap::Args;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
 
 use super::report::{findings_text, paragraphs};
 

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use admin::advice::completed;
 use admin::mirrors::{Call, Meaning, MirrorClient, Severity, StartMirror, State, TopicStatus, counted};
-use admin::output::{note, table, write_line};
 use anyhow::{Result, bail, ensure};
 use clap::Args;
+use terminal::output::{note, table, write_line};
 
 use super::arguments::Selected;
 use super::describe::progress_text;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use admin::duration::parse_duration;
 use admin::mirrors::{MirrorStatus, State, StopOutcome, StopTimes, counted, force_stop, planned_stop, seconds_text};
-use admin::output::note;
-use admin::stop_signal::StopSignal;
 use anyhow::{Result, ensure};
 use clap::Args;
+use terminal::duration::parse_duration;
+use terminal::output::note;
+use terminal::stop_signal::StopSignal;
 
 use super::arguments::Selected;
 use super::report::{findings_text, listed, paragraphs};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use admin::mirrors::{Finding, Severity};
-use admin::output::note;
-use admin::progress::Progress;
+use terminal::output::note;
+use terminal::progress::Progress;
 
 use super::report::findings_text;
 

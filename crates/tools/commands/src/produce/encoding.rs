@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use admin::connection::Connection;
-use admin::registry_option::RegistryOption;
 use admin::schemas::{Registry, RegistryError};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Args;
 use schema::framing::with_prefix;
 use schema::{Origin, Schema};
 use serde_json::Value;
+use terminal::registry_option::RegistryOption;
 use types::shell;
 
 use super::input::Record;

@@ -8,13 +8,8 @@ use std::sync::Once;
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::clients::{CODECS, Deliveries, InputLines, enqueue};
 use admin::connection::CLIENT_ID;
-use admin::connection_options::ConnectionArgs;
-use admin::output::note;
-use admin::pair::parse_pair;
 use admin::printable::printable;
-use admin::relay::CreateClient as _;
 use admin::schemas::recent_misfits;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
@@ -22,6 +17,11 @@ use rdkafka::config::ClientConfig;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Header;
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
+use terminal::clients::{CODECS, Deliveries, InputLines, enqueue};
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::note;
+use terminal::pair::parse_pair;
+use terminal::relay::CreateClient as _;
 use tokio::runtime::Runtime;
 
 use super::encoding::Encoding;

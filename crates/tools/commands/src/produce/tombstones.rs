@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::key_places::{Effort, KeyPlaces, Partitioner, survey};
-use admin::output::note;
 use anyhow::{Context as _, Result};
+use terminal::output::note;
 use tokio::runtime::Runtime;
 
 use super::input::Record;

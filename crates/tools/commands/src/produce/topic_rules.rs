@@ -6,13 +6,13 @@ use std::sync::Once;
 use admin::connection::{Cluster, Connection};
 use admin::error_advice::is_refused_with;
 use admin::mirrors::mirrors_by_topic;
-use admin::output::note;
 use admin::topics::{describe_one, effective_configs};
 use admin::transactions::now_ms;
 use admin::words::utc_text;
 use anyhow::{Result, bail, ensure};
 use rdkafka::config::ClientConfig;
 use rdkafka::error::RDKafkaErrorCode;
+use terminal::output::note;
 use types::{ErrorCode, shell};
 
 use super::input::Record;

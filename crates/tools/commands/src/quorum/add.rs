@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use admin::connection::Cluster;
-use admin::connection_options::BrokerOrController;
 use admin::error_advice::accepted;
 use admin::message_fields::str_bytes;
-use admin::output::{Output, note};
 use admin::quorum::{QuorumDescription, describe_quorum, directory_of};
 use anyhow::{Result, anyhow};
 use clap::Args;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::{Output, note};
 use types::{DirectoryId, ErrorCode};
 use wire::messages::AddRaftVoterRequest;
 use wire::messages::add_raft_voter_request::Listener;

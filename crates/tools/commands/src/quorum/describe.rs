@@ -1,12 +1,12 @@
 //! `klamm quorum describe`.
 
 use admin::cluster::reach_quorum;
-use admin::connection_options::BrokerOrController;
-use admin::output::{Output, table};
 use admin::quorum::{QuorumDescription, QuorumReplica};
 use admin::words::or_dash;
 use anyhow::Result;
 use clap::Args;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::{Output, table};
 
 /// `klamm quorum describe`.
 #[derive(Debug, Args)]

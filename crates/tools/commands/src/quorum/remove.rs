@@ -1,11 +1,11 @@
 //! `klamm quorum remove`: RemoveRaftVoter (KIP-853).
 
-use admin::connection_options::BrokerOrController;
 use admin::error_advice::accepted;
-use admin::output::Output;
 use admin::quorum::{describe_quorum, directory_of};
 use anyhow::Result;
 use clap::Args;
+use terminal::connection_options::BrokerOrController;
+use terminal::output::Output;
 use types::ErrorCode;
 use wire::messages::RemoveRaftVoterRequest;
 

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use admin::connection_options::ConnectionArgs;
-use admin::output::Output;
-use admin::registry_option::RegistryOption;
 use admin::schemas::Registry;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use schema::Format;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::Output;
+use terminal::registry_option::RegistryOption;
 
 #[derive(Debug, Args)]
 pub(super) struct Common {

@@ -2,8 +2,6 @@
 
 use std::path::PathBuf;
 
-use admin::output::table;
-use admin::pair::parse_pair;
 use admin::printable::printable;
 use admin::schemas::{Definition, LEVELS, Level, Reference, Registry};
 use admin::words::{join_ids, or_dash};
@@ -11,6 +9,8 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use schema::Format;
 use serde_json::json;
+use terminal::output::table;
+use terminal::pair::parse_pair;
 
 use super::arguments::{Common, format_of, read_schema, subject_and_version};
 use crate::question::confirm;

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use admin::advice::completed;
-use admin::output::{table, write_line};
 use admin::schemas::{Change, Definition, difference, lines_of};
 use admin::words::{join_ids, or_dash};
 use anyhow::{Context as _, Result};
@@ -11,6 +10,7 @@ use clap::Args;
 use schema::Origin;
 use schema::framing::SchemaId;
 use serde_json::{Value, json};
+use terminal::output::{table, write_line};
 
 use super::arguments::{Common, read_schema};
 

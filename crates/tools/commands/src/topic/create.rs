@@ -1,15 +1,15 @@
 //! `klamm topic create`.
 
-use admin::connection_options::ConnectionArgs;
 use admin::error_advice::refusal;
 use admin::message_fields::topic_id_text;
-use admin::output::{Output, table};
-use admin::pair::parse_config;
 use admin::topics::creatable_topic;
 use admin::words::or_dash;
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
+use terminal::pair::parse_config;
 use types::ErrorCode;
 use wire::messages::CreateTopicsRequest;
 

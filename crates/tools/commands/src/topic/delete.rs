@@ -6,15 +6,15 @@ use std::time::Duration;
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
 use admin::connection::{Cluster, Connection};
-use admin::connection_options::ConnectionArgs;
 use admin::error_advice::{Refusal, is_refused_with};
 use admin::mirrors::offsets_lost_with;
-use admin::output::{Output, note, table};
 use admin::topics::{DeletedTopic, Deletion, check_room, deleted_topics, deletion_warning, parse_topic_id};
 use admin::words::{join_ids, utc_text};
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, note, table};
 use tokio::time::timeout;
 use types::{ErrorCode, TopicId};
 

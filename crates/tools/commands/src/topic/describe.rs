@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use admin::advice::completed;
 use admin::cluster::is_leaderless;
-use admin::connection_options::ConnectionArgs;
 use admin::groups::TopicPartition;
-use admin::output::{Output, note, table};
 use admin::partitions::reassignments_by_place;
 use admin::printable::printable;
 use admin::quorum::describe_quorum;
@@ -15,6 +13,8 @@ use admin::words::{join_ids, or_dash};
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, note, table};
 
 /// `klamm topic describe`.
 #[derive(Debug, Args)]

@@ -1,11 +1,11 @@
 //! `klamm topic empty`.
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, table};
 use admin::topics::{Emptying, describe_one};
 use anyhow::{Result, ensure};
 use clap::Args;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
 
 use crate::question::confirm;
 

@@ -2,12 +2,12 @@
 
 use admin::advice::completed;
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, table};
 use admin::topics::{KeptLogs, NO_UNDO, kept_logs, list_topics};
 use admin::words::utc_text;
 use anyhow::{Context as _, Result};
 use clap::Args;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
 
 /// `klamm topic list`.
 #[derive(Debug, Args)]

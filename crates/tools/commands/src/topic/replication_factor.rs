@@ -6,11 +6,11 @@ use std::time::Instant;
 use admin::brokers::Brokers;
 use admin::connection::{Cluster, Connection};
 use admin::groups::TopicPartition;
-use admin::output::note;
 use admin::partitions::{Moves, carry_out, list_reassignments, plan_replication_factor, replicas_of};
-use admin::progress::Progress;
 use admin::topics::{MIN_ISR, describe_one, min_isr_of};
 use anyhow::{Result, ensure};
+use terminal::output::note;
+use terminal::progress::Progress;
 
 /// The new replicas of the partitions that change.
 pub(super) type Targets = BTreeMap<TopicPartition, Vec<i32>>;

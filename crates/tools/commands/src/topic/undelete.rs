@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, note, table};
-use admin::pair::parse_config;
 use admin::topics::{
     Accepted, DeletedTopic, NO_UNDO, RecoveryPlan, UndeleteOptions, Undeleted, Undeletion, choose_deletion,
     deleted_topics, parse_topic_id, read_acls,
 };
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, note, table};
+use terminal::pair::parse_config;
 use types::TopicId;
 
 /// `klamm topic undelete`.

@@ -7,8 +7,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
-use admin::output::Output;
 use admin::transactions::{
     Selection, TransactionPartition, abort_in_partition, coordinated, described_transaction, open_at,
     terminate_transaction,
@@ -16,6 +14,8 @@ use admin::transactions::{
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::Output;
 
 use super::describe::joined;
 

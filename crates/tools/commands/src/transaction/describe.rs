@@ -1,12 +1,12 @@
 //! `klamm transaction describe`: the state of transactional ids, according to their coordinators.
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
-use admin::output::{Output, table};
 use admin::transactions::{TransactionPartition, described_transaction};
 use admin::words::or_dash;
 use anyhow::Result;
 use clap::Args;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, table};
 
 /// `klamm transaction describe`.
 #[derive(Debug, Args)]

@@ -6,13 +6,13 @@ use admin::advice::completed;
 use admin::brokers::Brokers;
 use admin::cluster::View;
 use admin::command_line::CommandLine;
-use admin::connection_options::ConnectionArgs;
-use admin::duration::parse_duration;
-use admin::output::{Output, table};
 use admin::transactions::{Selection, find_hanging, now_ms};
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use terminal::connection_options::ConnectionArgs;
+use terminal::duration::parse_duration;
+use terminal::output::{Output, table};
 
 /// `klamm transaction find-hanging`.
 #[derive(Debug, Args)]

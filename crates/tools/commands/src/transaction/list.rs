@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::connection_options::ConnectionArgs;
-use admin::duration::parse_duration;
-use admin::output::{Output, table};
 use admin::transactions::{ListedTransaction, listed_transactions};
 use anyhow::Result;
 use clap::Args;
+use terminal::connection_options::ConnectionArgs;
+use terminal::duration::parse_duration;
+use terminal::output::{Output, table};
 
 /// `klamm transaction list`.
 #[derive(Debug, Args)]

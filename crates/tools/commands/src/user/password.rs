@@ -2,10 +2,10 @@
 
 use std::io::{self, BufRead, IsTerminal as _};
 
-use admin::clients::InputLines;
 use admin::printable::printable;
 use anyhow::{Context as _, Result, ensure};
 use sasl::Secret;
+use terminal::clients::InputLines;
 
 /// The size limit of the input. A longer input can't be a password.
 const INPUT_BYTES_MAX: u64 = 4_096;

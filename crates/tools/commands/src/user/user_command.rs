@@ -1,9 +1,7 @@
 //! The commands of `klamm user`.
 
 use admin::connection::{Cluster, Connection};
-use admin::connection_options::ConnectionArgs;
 use admin::node_users::harm_to_nodes;
-use admin::output::{Output, note, table};
 use admin::printable::printable;
 use admin::users::{Change, Credentials, DEFAULT_ITERATIONS, alter_user, describe_users};
 use anyhow::{Context as _, Result, ensure};
@@ -11,6 +9,8 @@ use clap::{Args, Subcommand};
 use sasl::scram::ScramMechanism;
 use serde::Serialize;
 use serde_json::json;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, note, table};
 use tokio::runtime::Runtime;
 
 use super::password::read_password;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use admin::configs::{ConfigChange, ConfigEntry, ConfigResource, ResourceType, alter_configs, describe_each};
-use admin::size::plain_value;
 use maud::{Markup, html};
+use terminal::size::plain_value;
 
 use super::draft::{Done, Draft, Hold, Plan};
 use super::effect::{refused, warning};

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use admin::key_places::Partitioner;
-use admin::pair::parse_pair;
 use bytes::Bytes;
 use maud::html;
 use records::{Compression, NewRecord, RecordHeader};
+use terminal::pair::parse_pair;
 use types::TimestampMs;
 
 use super::delivery::Delivery;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::error_advice::accepted;
-use admin::pair::parse_config;
 use admin::topics::{Deletion, TopicDescription, check_room, creatable_topic, deletion_warning, describe_one};
 use maud::{Markup, html};
+use terminal::pair::parse_config;
 use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics_response::CreatableTopicResult;
 

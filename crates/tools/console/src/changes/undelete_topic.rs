@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use admin::pair::parse_config;
 use admin::topics::{
     Accepted, DeletedTopic, Doubts, NO_UNDO, NameTaken, UndeleteOptions, Undeletion, choose_deletion, deleted_topics,
     parse_topic_id, read_acls,
 };
 use maud::{Markup, html};
+use terminal::pair::parse_config;
 
 use super::draft::{Done, Draft, Hold, Plan};
 use super::effect::{refused, warning};

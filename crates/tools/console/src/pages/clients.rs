@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::choices::Choice as _;
 use admin::usage::{By, NO_USAGE, Order, Row, UsageReport};
 use maud::{Markup, html};
+use terminal::choices::Choice as _;
 
 use crate::command_line::CommandLine;
 use crate::pages::at_hand::at_hand;

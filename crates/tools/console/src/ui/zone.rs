@@ -3,8 +3,8 @@
 //! The server writes UTC. The script shows the browser's zone instead, and names it in each form that has a [`label`].
 //! So a page without the script, and a link without the parameter, use UTC for both.
 
-use admin::point_in_time::Zone;
 use maud::{Markup, html};
+use terminal::point_in_time::Zone;
 
 /// The parameter in which the script names the zone.
 pub(crate) const ZONE: &str = "zone";

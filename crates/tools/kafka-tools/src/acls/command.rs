@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use access::{Acl, AclFilter};
 use admin::acls::{create_acls, delete_acls, describe_acls};
 use admin::connection::Connection;
-use admin::output::write_line;
 use admin::printable::printable;
 use anyhow::{Result, ensure};
+use terminal::output::write_line;
 
 use super::targets::{Entry, Pattern, patterns, targets};
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};

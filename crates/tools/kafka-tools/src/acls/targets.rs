@@ -79,7 +79,7 @@ pub(super) fn patterns(options: &Options) -> Result<Vec<Pattern>> {
     if options.has("idempotent") || (options.has("cluster") && matching == LITERAL) {
         named.insert((ResourceType::Cluster, Resource::CLUSTER.name), LITERAL);
     } else if options.has("cluster") {
-        admin::output::note("warning: --cluster is ignored unless --resource-pattern-type is literal");
+        terminal::output::note("warning: --cluster is ignored unless --resource-pattern-type is literal");
     }
     let patterns = named.into_iter().map(|((kind, name), matching)| Pattern {
         kind,

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use admin::brokers::Brokers;
-use admin::output::write_line;
 use admin::printable::printable;
 use anyhow::Result;
 use client::ApiRange;
+use terminal::output::write_line;
 
 use super::api_names::CLIENT_APIS;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};

@@ -13,9 +13,9 @@ use crate::toolkit::kafka_words::exception_of;
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 use admin::controllers::USE_A_BROKER;
 use admin::error_advice::Refusal;
-use admin::output::{note, write_line};
 use admin::printable::printable;
 use admin::text_files::read_properties;
+use terminal::output::{note, write_line};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

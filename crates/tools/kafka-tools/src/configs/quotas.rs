@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use admin::connection::{Cluster, Connection};
-use admin::output::write_line;
 use admin::printable::printable;
 use admin::quotas::{IP_QUOTAS, NameFilter, Quotas, USER_QUOTAS, alter_quotas, describe_quotas};
 use anyhow::{Result, bail};
+use terminal::output::write_line;
 use wire::messages::DescribeUserScramCredentialsRequest;
 
 use super::entities::{Entities, EntityType};

@@ -8,9 +8,9 @@ use admin::configs::{
 };
 use admin::connection::Connection;
 use admin::groups::listed_groups;
-use admin::output::write_line;
 use admin::printable::printable;
 use anyhow::Result;
+use terminal::output::write_line;
 use wire::messages::MetadataResponse;
 
 use super::entities::Entities;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use admin::connection::{Cluster, Connection};
 use admin::node_users::harm_to_nodes;
-use admin::output::{note, write_line};
 use admin::printable::printable;
 use admin::users::{Change, DEFAULT_ITERATIONS, alter_user, describe_users};
 use anyhow::{Context as _, Result, ensure};
 use sasl::Secret;
 use sasl::scram::ScramMechanism;
+use terminal::output::{note, write_line};
 
 pub(super) fn is_mechanism(key: &str) -> bool {
     ScramMechanism::named(key).is_some()

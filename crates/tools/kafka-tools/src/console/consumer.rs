@@ -6,18 +6,18 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use admin::brokers::metadata_request;
-use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use admin::connection::Connection;
 use admin::error_advice::is_refused_with;
-use admin::output::note;
-use admin::relay::CreateClient as _;
-use admin::stop_signal::StopSignal;
 use admin::topics::describe_topics;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use terminal::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
+use terminal::output::note;
+use terminal::relay::CreateClient as _;
+use terminal::stop_signal::StopSignal;
 use types::ErrorCode;
 
 use super::consumer_options::{self as shared, check_names, named_group, note_timeout, patience};

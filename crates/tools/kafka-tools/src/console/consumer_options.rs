@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use admin::output::{note, write_line};
 use anyhow::Result;
+use terminal::output::{note, write_line};
 
 use super::record_lines::check_deserializer;
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use admin::clients::RawHeaders;
 use admin::internal_records::{format_share_group_record, format_share_state_record, format_transaction_record};
 use anyhow::{Context as _, Result, bail};
+use terminal::clients::RawHeaders;
 
 use super::record_lines::{LineWriter, line_properties};
 use crate::toolkit::options::Options;

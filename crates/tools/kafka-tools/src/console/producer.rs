@@ -4,14 +4,14 @@ use std::io::{self, IsTerminal as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use admin::clients::{Deliveries, InputLines, enqueue};
 use admin::connection::Connection;
-use admin::output::{write_bytes, write_line};
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::config::ClientConfig;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
+use terminal::clients::{Deliveries, InputLines, enqueue};
+use terminal::output::{write_bytes, write_line};
+use terminal::relay::CreateClient as _;
 use tokio::runtime::Runtime;
 
 use super::record_lines::{LineReader, LineRecord, line_properties};

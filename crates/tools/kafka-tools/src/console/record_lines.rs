@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use admin::clients::RawHeaders;
 use admin::text_files::read_properties;
 use anyhow::{Result, bail};
 use rdkafka::Timestamp;
+use terminal::clients::RawHeaders;
 
 use crate::toolkit::options::Options;
 

@@ -5,13 +5,13 @@
 use std::process::ExitCode;
 use std::time::Instant;
 
-use admin::output::{note, write_bytes};
 use admin::share_consumer::{Ack, ShareConsumer, ShareRecord};
-use admin::stop_signal::StopSignal;
 use anyhow::Result;
 use rdkafka::Timestamp;
 use rdkafka::message::{Header, OwnedHeaders, OwnedMessage};
 use records::TimestampType;
+use terminal::output::{note, write_bytes};
+use terminal::stop_signal::StopSignal;
 
 use super::consumer_options::{self as shared, check_names, named_group, note_timeout, patience};
 use super::message_formatter::MessageFormatter;

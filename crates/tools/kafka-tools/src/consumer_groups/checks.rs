@@ -1,7 +1,7 @@
 //! Checks which options of `kafka-consumer-groups` can be combined.
 
-use admin::output::note;
 use anyhow::Result;
+use terminal::output::note;
 
 use crate::group_tools::checks::{check_reset_conflicts, check_views, refuse_if, require_reset_target, takes_one_of};
 use crate::toolkit::options::Options;

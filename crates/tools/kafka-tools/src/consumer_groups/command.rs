@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::output::write_line;
 use anyhow::Result;
 use regex::Regex;
+use terminal::output::write_line;
 
 use super::{checks, listing, offsets_table, reset, state_tables};
 use crate::group_tools::delete_groups::delete_groups;

@@ -2,9 +2,9 @@
 
 use admin::brokers::Brokers;
 use admin::groups::ListedGroup;
-use admin::output::write_line;
 use admin::printable::printable;
 use anyhow::Result;
+use terminal::output::write_line;
 
 use crate::group_tools::listing::{GroupType, parse_words};
 use crate::toolkit::columns::{padded, width};

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{CommittedOffset, LATEST, TopicPartition, committed_offsets, offsets_at};
-use admin::output::write_line;
 use admin::partitions::leaders;
 use admin::words::or_dash;
 use anyhow::Result;
+use terminal::output::write_line;
 
 use super::described::{DescribedGroup, announce, described};
 use crate::toolkit::columns::Width::{Fit, Fixed};

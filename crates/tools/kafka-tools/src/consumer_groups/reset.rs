@@ -2,8 +2,8 @@
 
 use admin::brokers::Brokers;
 use admin::groups::commit_offsets;
-use admin::output::write_line;
 use anyhow::Result;
+use terminal::output::write_line;
 
 use super::described::described;
 use crate::group_tools::listing::GroupType;

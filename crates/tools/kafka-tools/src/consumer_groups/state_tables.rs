@@ -1,9 +1,9 @@
 //! `kafka-consumer-groups --describe --members` and `--state`.
 
 use admin::brokers::Brokers;
-use admin::output::write_line;
 use admin::words::or_dash;
 use anyhow::Result;
+use terminal::output::write_line;
 
 use super::described::{DescribedGroup, Member, Partitions, announce, described};
 use crate::toolkit::columns::Width::{Fit, Fixed};

@@ -4,8 +4,8 @@ use std::io::{self, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use admin::output::{note, write_line};
 use anyhow::{Context as _, Result, anyhow};
+use terminal::output::{note, write_line};
 
 use super::batches::LogDump;
 use super::segment::Findings;

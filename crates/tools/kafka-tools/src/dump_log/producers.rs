@@ -4,10 +4,10 @@ use std::fs;
 use std::io::Write;
 use std::path::Path;
 
-use admin::output::note;
 use anyhow::{Result, ensure};
 use bytes::Buf as _;
 use partition::producer_state::decode_snapshot;
+use terminal::output::note;
 
 use super::segment::optional_long;
 

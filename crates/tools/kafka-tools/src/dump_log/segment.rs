@@ -5,10 +5,10 @@ use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use admin::output::note;
 use anyhow::{Context as _, Result, ensure};
 use bytes::Buf as _;
 use records::{BATCH_HEADER_BYTES, Batch, BatchHeader, LOG_OVERHEAD_BYTES};
+use terminal::output::note;
 
 /// The size of a batch header up to and including the magic byte. Kafka stops reading a log file when at most this many
 /// bytes remain.

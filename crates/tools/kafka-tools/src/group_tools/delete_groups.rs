@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
 use admin::groups::{ListedGroup, delete_group};
-use admin::output::write_line;
 use admin::printable::printable;
 use anyhow::Result;
+use terminal::output::write_line;
 use types::ErrorCode;
 
 use super::failure::print_error;

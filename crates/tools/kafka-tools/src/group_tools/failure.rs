@@ -1,8 +1,8 @@
 //! How the group tools print the errors of a cluster: to standard output, with the names of Java's exceptions.
 
 use admin::error_advice::{Refusal, is_refused_with};
-use admin::output::write_line;
 use anyhow::{Error, Result};
+use terminal::output::write_line;
 use types::ErrorCode;
 
 use super::listing::GroupType;

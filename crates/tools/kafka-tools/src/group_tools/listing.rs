@@ -2,10 +2,10 @@
 
 use admin::brokers::Brokers;
 use admin::groups::{ListedGroup, SHARE, STREAMS, at_coordinator, listed_groups};
-use admin::output::write_line;
 use admin::printable::printable;
 use admin::words::or_dash;
 use anyhow::Result;
+use terminal::output::write_line;
 
 use crate::toolkit::columns::{padded, width};
 use crate::toolkit::options::{Options, UsageError};

@@ -7,9 +7,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use admin::brokers::Brokers;
 use admin::error_advice::{accepted, refusal};
 use admin::groups::{LogOffsets, NoNewOffset, ResetTarget, TopicPartition, committed_offsets, current_leaders};
-use admin::output::{note, write_line};
 use admin::printable::printable;
 use anyhow::{Error, Result, anyhow, bail};
+use terminal::output::{note, write_line};
 use types::ErrorCode;
 
 use super::failure::{is_unknown_group, print_error};

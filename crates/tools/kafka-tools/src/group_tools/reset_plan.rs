@@ -6,10 +6,10 @@ use std::path::Path;
 use std::str::FromStr;
 
 use admin::groups::TopicPartition;
-use admin::output::note;
 use admin::printable::printable;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, bail};
+use terminal::output::note;
 
 use crate::toolkit::csv::{cell, is_formula, rows, unguarded};
 

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use admin::groups::TopicPartition;
-use admin::output::{write_bytes, write_line};
 use admin::partitions::{PlannedReplicas, Reassignment, alter_log_dirs, alter_reassignments, list_reassignments};
 use anyhow::{Error, Result, bail};
+use terminal::output::{write_bytes, write_line};
 
 use super::{ClusterState, Terse, name, plan_json, planned_directories, plural, throttles};
 use crate::toolkit::columns::joined;

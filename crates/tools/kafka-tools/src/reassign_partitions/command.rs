@@ -15,8 +15,8 @@ use crate::toolkit::kafka_words::{exception, exception_of};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 use admin::brokers::Brokers;
 use admin::groups::TopicPartition;
-use admin::output::{note, write_line};
 use admin::partitions::{ANY_LOG_DIR, PlannedReplicas, describe_log_dirs, read_plan_file};
+use terminal::output::{note, write_line};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

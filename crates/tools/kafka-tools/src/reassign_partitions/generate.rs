@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use admin::groups::TopicPartition;
-use admin::output::write_line;
 use admin::partitions::place_topics;
 use admin::text_files::read_json;
 use anyhow::{Context as _, Result, anyhow, bail};
 use serde::Deserialize;
+use terminal::output::write_line;
 
 use super::{ClusterState, Directories, plan_json};
 use crate::toolkit::options::Options;

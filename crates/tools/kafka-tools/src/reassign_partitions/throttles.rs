@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
 use admin::groups::TopicPartition;
-use admin::output::write_line;
 use admin::partitions::{PlannedReplicas, Reassignment};
 use anyhow::Result;
+use terminal::output::write_line;
 
 use super::{ClusterState, planned_directories, plural};
 use crate::toolkit::columns::joined;

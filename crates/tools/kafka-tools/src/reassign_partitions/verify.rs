@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use admin::groups::TopicPartition;
-use admin::output::write_line;
 use admin::partitions::{PlannedReplicas, Reassignment, list_reassignments, replicas_of};
 use anyhow::Result;
+use terminal::output::write_line;
 
 use super::{ClusterState, Directories, name, planned_directories, throttles};
 use crate::toolkit::columns::joined;

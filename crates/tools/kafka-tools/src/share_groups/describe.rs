@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
 use admin::groups::{ShareOffset, TopicPartition, describe_share_group, share_offsets};
-use admin::output::{note, write_line};
 use admin::printable::printable;
 use admin::words::or_dash;
 use anyhow::Result;
+use terminal::output::{note, write_line};
 use wire::messages::share_group_describe_response::DescribedGroup;
 
 use crate::group_tools::failure::{print_error, wrapped};

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use admin::brokers::Brokers;
 use admin::error_advice::{Refusal, is_refused_with};
 use admin::groups::{alter_share_offsets, delete_share_offsets, describe_share_group, share_offsets};
-use admin::output::{note, write_line};
 use admin::printable::printable;
 use anyhow::{Error, Result};
+use terminal::output::{note, write_line};
 use types::ErrorCode;
 
 use crate::group_tools::delete_offsets::{OF_GROUP, OF_PARTITION};

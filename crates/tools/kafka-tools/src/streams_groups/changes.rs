@@ -6,9 +6,9 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::error_advice::is_refused_with;
 use admin::groups::{commit_offsets, describe_streams_group};
-use admin::output::write_line;
 use admin::printable::printable;
 use anyhow::Result;
+use terminal::output::write_line;
 use types::ErrorCode;
 
 use super::command::KIND;

@@ -7,10 +7,10 @@ use admin::groups::{
     EARLIEST, FoundOffsets, LATEST, TopicPartition, active_partitions, committed_offsets, current_leaders,
     describe_streams_group, offsets_at,
 };
-use admin::output::{note, write_line};
 use admin::printable::printable;
 use admin::words::or_dash;
 use anyhow::Result;
+use terminal::output::{note, write_line};
 use wire::messages::streams_group_describe_response::{Assignment, DescribedGroup};
 
 use crate::group_tools::failure::{print_error, wrapped};

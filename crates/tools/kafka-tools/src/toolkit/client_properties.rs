@@ -7,11 +7,11 @@ use std::time::Duration;
 use admin::advice;
 use admin::command_config;
 use admin::connection::Connection;
-use admin::output::note;
 use anyhow::{Context as _, Result};
 use rdkafka::config::ClientConfig;
 use rdkafka::error::KafkaError;
 use rdkafka::types::RDKafkaConfRes;
+use terminal::output::note;
 
 use super::options::Options;
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 use admin::advice;
 use admin::command_config;
 use admin::connection::Connection;
-use admin::output::note;
 use anyhow::{Context as _, Result};
 use config::Properties;
+use terminal::output::note;
 
 use super::options::{OptionSpec, Options, UsageError, value};
 

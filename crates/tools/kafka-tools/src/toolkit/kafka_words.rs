@@ -4,8 +4,8 @@
 use std::process::ExitCode;
 
 use admin::error_advice::{CONNECT_ADVICE, Refusal};
-use admin::output::{note, write_line};
 use anyhow::{Error, Result};
+use terminal::output::{note, write_line};
 use types::ErrorCode;
 
 use super::options::UsageError;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use admin::command_config;
 use admin::connection::Connection;
-use admin::output::note;
 use admin::share_consumer::{AckOutcome, AcquireMode, ShareOptions};
 use anyhow::{Result, anyhow, bail};
+use terminal::output::note;
 
 use super::client_properties;
 use super::options::Options;

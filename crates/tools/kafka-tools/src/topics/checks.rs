@@ -1,7 +1,7 @@
 //! Checks which options of `kafka-topics` can be combined.
 
-use admin::output::{note, write_line};
 use anyhow::{Result, bail};
+use terminal::output::{note, write_line};
 
 use crate::toolkit::options::{Options, UsageError};
 

@@ -6,11 +6,11 @@ use admin::brokers::Brokers;
 use admin::configs::{ConfigEntry, ConfigResource, ResourceType, describe_each};
 use admin::connection::Connection;
 use admin::groups::TopicPartition;
-use admin::output::write_line;
 use admin::partitions::{Reassignment, list_reassignments};
 use admin::printable::printable;
 use admin::topics::{PartitionDescription, TopicDescription, describe_topics, list_topics};
 use anyhow::{Context as _, Result, bail};
+use terminal::output::write_line;
 use types::TopicId;
 
 use super::listing::existing;

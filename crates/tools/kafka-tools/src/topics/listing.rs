@@ -1,9 +1,9 @@
 //! `kafka-topics --list`, and the topics that match `--topic`.
 
 use admin::connection::{Cluster, Connection};
-use admin::output::write_line;
 use admin::topics::list_topics;
 use anyhow::{Result, bail};
+use terminal::output::write_line;
 
 use crate::toolkit::options::Options;
 use crate::toolkit::topic_filter::TopicFilter;

@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use admin::brokers::Brokers;
 use admin::error_advice::Refusal;
-use admin::output::write_line;
 use anyhow::{Result, anyhow};
+use terminal::output::write_line;
 
 use super::{coordinators, hanging, producers};
 use crate::toolkit::columns::tabbed;

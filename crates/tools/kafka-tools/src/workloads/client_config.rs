@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use admin::connection::Connection;
-use admin::output::write_line;
 use anyhow::{Context as _, Result, ensure};
 use rdkafka::config::ClientConfig;
+use terminal::output::write_line;
 use tokio::runtime::Runtime;
 
 use crate::toolkit::client_properties;

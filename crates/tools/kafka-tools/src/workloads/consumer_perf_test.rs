@@ -4,10 +4,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use admin::output::write_line;
 use anyhow::Result;
 use parking_lot::Mutex;
 use rdkafka::consumer::Rebalance;
+use terminal::output::write_line;
 use tokio::runtime::Runtime;
 
 use super::client_config::{CLIENT_CONFIG, JavaProperties};

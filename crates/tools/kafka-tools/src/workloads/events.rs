@@ -3,9 +3,9 @@
 use std::time::SystemTime;
 
 use admin::json_text::{Object, object};
-use admin::output::write_line;
 use anyhow::Result;
 use chrono::{DateTime, Utc};
+use terminal::output::write_line;
 
 /// Starts the JSON object of an event, with the current timestamp and the event's name.
 pub(super) fn event(name: &str) -> Object {

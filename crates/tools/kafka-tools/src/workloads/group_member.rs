@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use admin::clients::{UnreachableNote, is_group_refused, is_passing};
 use admin::connection::Connection;
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result};
 use rdkafka::client::ClientContext;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext, Rebalance};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::BorrowedMessage;
+use terminal::clients::{UnreachableNote, is_group_refused, is_passing};
+use terminal::relay::CreateClient as _;
 
 use crate::console::consumer::is_missing;
 

@@ -1,10 +1,10 @@
 //! The values that `kafka-producer-perf-test` sends.
 
-use admin::output::write_line;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, ensure};
 use rand::Rng as _;
 use regex::Regex;
+use terminal::output::write_line;
 
 use crate::toolkit::options::Options;
 

@@ -4,10 +4,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use admin::output::{note, write_line};
 use anyhow::{Result, ensure};
 use parking_lot::Mutex;
 use rdkafka::producer::BaseRecord;
+use terminal::output::{note, write_line};
 use tokio::runtime::Runtime;
 
 use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use admin::output::write_line;
 use anyhow::{Result, ensure};
+use terminal::output::write_line;
 
 use super::date_format::DateFormat;
 use crate::toolkit::connect::old_command_config;

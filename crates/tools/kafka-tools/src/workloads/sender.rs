@@ -3,15 +3,15 @@
 use std::thread::park_timeout;
 use std::time::{Duration, Instant};
 
-use admin::clients::UnreachableNote;
 use admin::connection::Connection;
-use admin::relay::CreateClient as _;
 use anyhow::Result;
 use rdkafka::client::ClientContext;
 use rdkafka::config::ClientConfig;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message as _};
 use rdkafka::producer::{BaseRecord, Producer as _, ProducerContext, ThreadedProducer};
+use terminal::clients::UnreachableNote;
+use terminal::relay::CreateClient as _;
 use tokio::runtime::Runtime;
 
 use super::client_config::{JavaProperties, PATIENCE};

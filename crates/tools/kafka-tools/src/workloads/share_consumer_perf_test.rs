@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use admin::connection::Connection;
-use admin::output::{note, write_line};
 use admin::share_consumer::{Ack, ShareConsumer, ShareOptions};
 use anyhow::{Result, ensure};
+use terminal::output::{note, write_line};
 use tokio::task::JoinSet;
 
 use super::client_config::CLIENT_CONFIG;

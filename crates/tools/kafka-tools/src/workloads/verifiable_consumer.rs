@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::json_text::object;
-use admin::stop_signal::StopSignal;
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, Rebalance};
 use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use terminal::stop_signal::StopSignal;
 use tokio::runtime::Runtime;
 
 use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
-use admin::stop_signal::StopSignal;
 use anyhow::{Result, ensure};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::BaseRecord;
+use terminal::stop_signal::StopSignal;
 use tokio::runtime::Runtime;
 
 use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};

@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::process::Command;
 
-use admin::output::table;
 use anyhow::{Context as _, Result, ensure};
 use clap::ValueEnum as _;
 use processes::{Clock, Disk, Trail, run_command};
 use serde::Serialize;
+use terminal::output::table;
 
 use super::fault::FaultKind;
 use super::network::Network;

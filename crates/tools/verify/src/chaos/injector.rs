@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use admin::cluster_state::ClusterState;
-use admin::duration::deadline_in;
 use anyhow::{Result, anyhow, bail};
 use history::Event;
+use terminal::cluster_state::ClusterState;
+use terminal::duration::deadline_in;
 
 use super::damage::{Damaged, inflict};
 use super::fault::{Action, Damage, Fault, FaultKind, Roles};

@@ -8,8 +8,8 @@ use admin::mirrors::{
     Call, CheckMirror, Finding, MirrorClient, MirrorSetting, StartMirror, StopMirror, StopTimes, findings_of, fold,
     planned_stop, portable_security,
 };
-use admin::program::runtime;
 use anyhow::{Context as _, Result, ensure};
+use terminal::program::runtime;
 use tokio::runtime::Runtime;
 
 use crate::probe::until;

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::cluster_state::ClusterState;
 use admin::connection::{Connection, OnRefusal};
 use admin::groups::TopicPartition;
-use admin::local_security::{ADMIN, APP};
-use admin::progress::Progress;
 use anyhow::{Context as _, Result, bail};
 use history::{Event, Property};
+use terminal::cluster_state::ClusterState;
+use terminal::local_security::{ADMIN, APP};
+use terminal::progress::Progress;
 
 use super::calls::Calls;
 use super::moves::{Mover, Moves};

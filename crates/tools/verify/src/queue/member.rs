@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use admin::brokers::Brokers;
 use admin::groups::{at_coordinator, ensure_coordinator_ready};
 use admin::message_fields::{group_id, str_bytes};
-use admin::program::runtime;
 use admin::share_consumer::{self, Ack, AckResult, AcquireMode, ShareConsumer, ShareOptions, ShareRecord};
 use anyhow::{Error, Result};
 use history::{AckOutcome, AckType, Delivery, Event, Property, QueueEvent, Receipt};
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use records::BatchError;
+use terminal::program::runtime;
 use wire::messages::ShareGroupHeartbeatRequest;
 
 use crate::plan::Plan;

@@ -4,7 +4,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
-use admin::relay::CreateClient as _;
 use anyhow::{Result, ensure};
 use history::{Decision, RecordId, TransactionEvent, TransactionId};
 use rdkafka::client::ClientContext;
@@ -12,6 +11,7 @@ use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::DeliveryResult;
 use rdkafka::producer::{BaseRecord, NoCustomPartitioner, Producer as _, ProducerContext, ThreadedProducer};
+use terminal::relay::CreateClient as _;
 
 use super::reader::Reader;
 use super::setup::{self, TRANSACTION_TIMEOUT};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use admin::cluster_state::ClusterState;
 use history::{Event, TransactionEvent};
+use terminal::cluster_state::ClusterState;
 
 use super::setup::{COPY_JOBS, PARTITIONS, WRITERS, name};
 use crate::plan::Plan;

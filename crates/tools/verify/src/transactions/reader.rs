@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, ensure};
 use history::{Event, Isolation, RecordId, TransactionEvent};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerGroupMetadata};
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use terminal::relay::CreateClient as _;
 
 use super::value;
 use crate::closing::{CloseWatch, close_and_check, watched};
@@ -80,7 +80,7 @@ impl Reader {
         while !self.unfinished.is_empty() {
             let message = match self.consumer.poll(deadline.checked_duration_since(Instant::now())?) {
                 Some(Ok(message)) => message,
-                Some(Err(error)) if !admin::clients::is_passing(&error) => {
+                Some(Err(error)) if !terminal::clients::is_passing(&error) => {
                     let text = format!("reading the transactions' topic failed: {error}");
                     self.recorder.record(Event::Note { text });
                     continue;

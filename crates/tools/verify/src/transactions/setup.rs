@@ -3,10 +3,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use admin::cluster_state::ClusterState;
 use anyhow::{Context as _, Result};
 use rdkafka::ClientConfig;
 use rdkafka::producer::BaseProducer;
+use terminal::cluster_state::ClusterState;
 
 use crate::plan::Plan;
 

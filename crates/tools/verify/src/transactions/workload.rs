@@ -6,10 +6,10 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use admin::relay::CreateClient as _;
 use anyhow::Result;
 use history::{Event, Isolation, TransactionEvent};
 use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer as _};
+use terminal::relay::CreateClient as _;
 
 use super::client::{Client, Signals};
 use super::reader::Reader;

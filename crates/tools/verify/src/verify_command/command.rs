@@ -4,18 +4,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::cluster_state::ClusterState;
 use admin::connection::{Connection, OnRefusal};
-use admin::connection_options::ConnectionArgs;
-use admin::duration::parse_duration;
-use admin::local_security::{ADMIN, APP};
-use admin::output::Output;
-use admin::pair::parse_pair;
-use admin::progress::Progress;
-use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use history::Timeline;
+use terminal::cluster_state::ClusterState;
+use terminal::connection_options::ConnectionArgs;
+use terminal::duration::parse_duration;
+use terminal::local_security::{ADMIN, APP};
+use terminal::output::Output;
+use terminal::pair::parse_pair;
+use terminal::progress::Progress;
+use terminal::stop_signal::StopSignal;
 
 use crate::chaos::{CommandNodes, ComposeNodes, FaultKind, FaultSupport, Injector, Nodes, OwnNodes, Schedule};
 use crate::chaos_args::ChaosArgs;

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use admin::cluster_state::ClusterState;
 use admin::connection::OnRefusal;
-use admin::local_security::{ADMIN, APP};
-use admin::progress::Progress;
-use admin::stop_signal::StopSignal;
 use anyhow::Result;
+use terminal::cluster_state::ClusterState;
+use terminal::local_security::{ADMIN, APP};
+use terminal::progress::Progress;
+use terminal::stop_signal::StopSignal;
 
 use super::VerifyArgs;
 use crate::wipe_all::{Nodes, Rounds};

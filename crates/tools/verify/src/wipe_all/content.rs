@@ -7,13 +7,13 @@ use admin::brokers::Brokers;
 use admin::error_advice::accepted;
 use admin::groups::{LATEST, at_coordinator, current_leaders, offsets_at, stable_offsets};
 use admin::message_fields::{group_id, topic_name};
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, bail, ensure};
 use history::Identity;
 use history::restore::{GroupOffsets, RestoreEvent, RestoredLog};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::error::KafkaError;
 use rdkafka::message::Message as _;
+use terminal::relay::CreateClient as _;
 use wire::messages::OffsetFetchRequest;
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 

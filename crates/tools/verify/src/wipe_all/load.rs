@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use history::restore::{GroupOffsets, RestoreEvent};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::message::Message as _;
 use rdkafka::{Offset, TopicPartitionList};
+use terminal::relay::CreateClient as _;
 
 use super::member::Member;
 use super::notes::Notes;

@@ -8,14 +8,14 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use admin::progress::Progress;
-use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail, ensure};
 use commands::is_ready;
 use history::Property;
 use processes::{LocalCluster, NodeProcess};
 use rustix::process::Signal;
 use serde::Deserialize;
+use terminal::progress::Progress;
+use terminal::stop_signal::StopSignal;
 
 use super::notes::now_ms;
 use crate::chaos_args::ChaosArgs;

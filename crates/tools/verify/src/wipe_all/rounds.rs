@@ -4,13 +4,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use admin::cluster_state::ClusterState;
-use admin::progress::Progress;
-use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, ensure};
 use history::restore::RestoreEvent;
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
+use terminal::cluster_state::ClusterState;
+use terminal::progress::Progress;
+use terminal::stop_signal::StopSignal;
 
 use super::content;
 use super::load::{Load, survivor, survivor_partition};

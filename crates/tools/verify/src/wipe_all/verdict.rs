@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use admin::output::{Output, table};
 use admin::words::thousands;
 use anyhow::{Context as _, Result, ensure};
 use history::restore::{Restore, RestoreLedger};
 use serde::Serialize;
+use terminal::output::{Output, table};
 
 use crate::summary::SUMMARY_FILE;
 use crate::test_cluster::make_folder;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use admin::relay::CreateClient as _;
 use anyhow::{Result, ensure};
 use history::Identity;
 use history::restore::{GroupOffsets, RestoreEvent};
@@ -13,6 +12,7 @@ use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::message::{DeliveryResult, Message as _};
 use rdkafka::producer::{BaseRecord, Producer as _, ProducerContext, ThreadedProducer};
+use terminal::relay::CreateClient as _;
 
 use super::notes::Notes;
 use crate::plan::Plan;

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use admin::balance::{Job, NoBalancer};
-use admin::connection_options::ConnectionArgs;
-use admin::duration::parse_duration;
 use admin::error_advice::is_refused_with;
-use admin::output::{Output, note};
 use anyhow::{Context as _, Result, ensure};
 use clap::builder::RangedI64ValueParser;
 use clap::{ArgGroup, Args};
+use terminal::connection_options::ConnectionArgs;
+use terminal::duration::parse_duration;
+use terminal::output::{Output, note};
 use types::ErrorCode;
 
 use super::cordon_key;

@@ -8,12 +8,12 @@ use admin::brokers::{Brokers, metadata_request};
 use admin::cluster::LeftBehind;
 use admin::connection::Cluster;
 use admin::groups::TopicPartition;
-use admin::output::note;
 use admin::partitions::replicas_of;
-use admin::stop_signal::StopSignal;
 use admin::topics::last_kept_logs;
 use anyhow::{Result, bail, ensure};
 use serde::Serialize;
+use terminal::output::note;
+use terminal::stop_signal::StopSignal;
 
 use super::arguments::{JobOptions, WaitOptions};
 use super::text;

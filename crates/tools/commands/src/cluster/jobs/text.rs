@@ -2,8 +2,8 @@
 
 use admin::balance::{BalanceStatus, Job};
 use admin::mirrors::{bytes_text, counted, seconds_text};
-use admin::output::table;
 use admin::words::{join_ids, or_dash, thousands};
+use terminal::output::table;
 
 use super::run::Report;
 

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use admin::balance::{BalanceClient, BalanceStatus, BrokerBalance, Job, describe_request, is_passing, status_in};
 use admin::cluster::{LeftBehind, StopCheck};
 use admin::connection::{Cluster, Connection};
-use admin::duration::deadline_in;
 use admin::mirrors::counted;
-use admin::output::note;
-use admin::progress::Progress;
 use admin::quorum::describe_quorum;
 use admin::topics::{describe_topics, min_isr_of};
 use anyhow::{Result, bail};
+use terminal::duration::deadline_in;
+use terminal::output::note;
+use terminal::progress::Progress;
 
 use super::run::replicas;
 use super::text;

@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use admin::brokers::Brokers;
-use admin::clients::CODECS;
-use admin::connection_options::ConnectionArgs;
 use admin::groups::{
     DEAD_LETTER_TOPIC, QueueSettings, SHARE, TopicPartition, committed_offsets, listed_groups, share_offsets,
 };
-use admin::output::{Output, note, table};
 use admin::printable::printable;
 use admin::topics::describe_topics;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
+use terminal::clients::CODECS;
+use terminal::connection_options::ConnectionArgs;
+use terminal::output::{Output, note, table};
 
 use super::letter::{Content, Letter};
 use super::reader::Reader;

@@ -3,8 +3,8 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::str::FromStr;
 
-use admin::clients::RawHeaders;
 use admin::groups::TopicPartition;
+use terminal::clients::RawHeaders;
 use wire::dead_letter::{GROUP, OFFSET, PARTITION, TOPIC, is_letter_header};
 
 /// What a record's producer has given it.

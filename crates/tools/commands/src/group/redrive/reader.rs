@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use admin::clients::{Quiet, is_passing};
 use admin::connection::{CLIENT_ID, Connection};
 use admin::groups::TopicPartition;
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result, anyhow};
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{Consumer as _, ConsumerGroupMetadata, StreamConsumer};
 use rdkafka::error::KafkaError;
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::Offset;
+use terminal::clients::{Quiet, is_passing};
+use terminal::relay::CreateClient as _;
 use tokio::time::{Instant, timeout_at};
 
 use super::letter::Content;

@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use admin::clients::{Deliveries, enqueue};
 use admin::connection::{CLIENT_ID, Connection};
 use admin::groups::TopicPartition;
-use admin::relay::CreateClient as _;
 use anyhow::{Context as _, Result};
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::ConsumerGroupMetadata;
@@ -13,6 +11,8 @@ use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
 use rdkafka::topic_partition_list::Offset;
+use terminal::clients::{Deliveries, enqueue};
+use terminal::relay::CreateClient as _;
 
 use super::letter::Content;
 use crate::consume::list_of;

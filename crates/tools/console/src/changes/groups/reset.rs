@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use admin::duration::parse_duration;
 use admin::groups::{Reset, ResetPartition, ResetPlan, ResetTarget};
 use admin::words::utc_text;
 use maud::{Markup, html};
+use terminal::duration::parse_duration;
 
 use super::subject::subject;
 use crate::changes::draft::{Done, Draft, Hold, Plan};

@@ -2,14 +2,13 @@
 
 use std::io::{self, Write as _};
 
+use admin::advice::completed;
+use admin::explain::explain;
+use admin::printable::{printable, printable_lines};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use comfy_table::{ContentArrangement, Table, presets};
 use serde::Serialize;
-
-use crate::advice::completed;
-use crate::explain::explain;
-use crate::printable::{printable, printable_lines};
 
 /// The format in which a command prints its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

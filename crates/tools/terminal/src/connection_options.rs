@@ -9,15 +9,15 @@
 use std::env::var_os;
 use std::ops::{Deref, DerefMut};
 
+use admin::advice;
+use admin::command_config::{self, CommandConfig};
+use admin::command_line::{HasTarget, Target};
+use admin::connection::{BOOTSTRAP_VARIABLE, Connection};
+use admin::explain::explain;
 use anyhow::Result;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
-use crate::advice;
-use crate::command_config::{self, CommandConfig};
-use crate::command_line::{HasTarget, Target};
-use crate::connection::{BOOTSTRAP_VARIABLE, Connection};
-use crate::explain::explain;
 use crate::profiles::{self, Profiles};
 use crate::size::parse_milliseconds;
 
@@ -191,7 +191,7 @@ mod tests {
     use config::Properties;
 
     use super::*;
-    use crate::command_line::CommandLine;
+    use admin::command_line::CommandLine;
 
     const LOGIN: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=a\nsasl.password=b";
 

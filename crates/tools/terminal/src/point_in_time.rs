@@ -6,12 +6,12 @@
 use std::fmt;
 use std::time::UNIX_EPOCH;
 
+use admin::words::utc_text;
 use chrono::{DateTime, Datelike as _, FixedOffset, NaiveDateTime};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use crate::duration::parse_duration;
-use crate::words::utc_text;
 
 /// Smaller numbers are in the first days of 1970. They are more likely an age without its unit, an offset or a date.
 pub const SMALL_NUMBERS_END: i64 = 1_000_000_000;

@@ -4,11 +4,10 @@
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
+use admin::advice::completed;
+use admin::notices::Gauge;
+use admin::printable::printable_lines;
 use indicatif::{ProgressBar, ProgressStyle};
-
-use crate::advice::completed;
-use crate::notices::Gauge;
-use crate::printable::printable_lines;
 
 /// The time between two progress lines when standard error isn't a terminal.
 const EVERY: Duration = Duration::from_secs(10);

@@ -12,14 +12,14 @@ use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use admin::client_properties::read_client_properties;
+use admin::command_config::CommandConfig;
+use admin::text_files::{read_properties, read_text};
 use anyhow::{Context as _, Result, ensure};
 use config::Properties;
 use types::shell;
 
-use crate::client_properties::read_client_properties;
-use crate::command_config::CommandConfig;
 use crate::output::note;
-use crate::text_files::{read_properties, read_text};
 
 /// The environment variable that names the profile if `--profile` isn't given.
 pub(crate) const VARIABLE: &str = "KLAMM_PROFILE";
@@ -125,7 +125,7 @@ impl Profiles {
                 );
             }
         }
-        let (resolved, _) = config::resolve_providers(&properties, &crate::client_properties::Machine)?;
+        let (resolved, _) = config::resolve_providers(&properties, &admin::client_properties::Machine)?;
         CommandConfig::of(&resolved)?;
         self.write(name, &properties)
     }

@@ -6,17 +6,17 @@
 use std::env::var_os;
 use std::time::Duration;
 
+use admin::bootstrap_servers::share_an_address;
+use admin::brokers::Brokers;
+use admin::command_config::{self, CommandConfig};
+use admin::connection::{BOOTSTRAP_VARIABLE, Connection};
+use admin::schemas::URL;
 use anyhow::Result;
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
-use crate::bootstrap_servers::share_an_address;
-use crate::brokers::Brokers;
-use crate::command_config::{self, CommandConfig};
-use crate::connection::{BOOTSTRAP_VARIABLE, Connection};
 use crate::profiles::{self, Profiles, SERVERS};
 use crate::program::runtime;
-use crate::schemas::URL;
 
 /// The time in which a cluster may show that the other address is one of its brokers.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);

@@ -1,9 +1,8 @@
 //! `--registry`.
 
+use admin::connection::Connection;
 use anyhow::Result;
 use clap::Args;
-
-use crate::connection::Connection;
 
 /// The option that names a registry.
 #[derive(Debug, Args)]

@@ -5,6 +5,7 @@ use std::os::unix::net;
 use std::sync::{LazyLock, Once};
 use std::time::Duration;
 
+use admin::connection::OnRefusal;
 use anyhow::{Error, Result, ensure};
 use client::{ConnectError, Connector};
 use parking_lot::{Condvar, Mutex};
@@ -15,7 +16,6 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
 use super::forward::{BUFFER_BYTES, Requests, forward_bytes};
-use crate::connection::OnRefusal;
 use crate::output::{note, report_error};
 
 /// The time limit to connect and log in. It equals the time that librdkafka waits for its first response.

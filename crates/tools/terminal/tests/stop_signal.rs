@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use admin::stop_signal::StopSignal;
 use rustix::process::{Resource, Rlimit, Signal, getpid, getrlimit, kill_process, setrlimit};
+use terminal::stop_signal::StopSignal;
 
 #[test]
 fn listen_succeeds_only_when_the_signals_are_handled() {

@@ -3,11 +3,11 @@
 use std::io;
 use std::os::fd::AsFd as _;
 
+use admin::{advice, notices};
 use anyhow::Context as _;
 use tokio::runtime::Runtime;
 
 use crate::output::note;
-use crate::{advice, notices};
 
 /// Declares that this process runs one command. The notes of procedures then go to standard error, and messages name
 /// the command's cluster.

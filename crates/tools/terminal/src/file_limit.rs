@@ -9,7 +9,7 @@ const IN_PLACE_OF_UNLIMITED: u64 = 10_240;
 /// partition needs several files and each client needs a socket.
 pub fn raise_file_limit() {
     let _ = setrlimit(Resource::Nofile, raised(getrlimit(Resource::Nofile)));
-    tracing::debug!(files = ?getrlimit(Resource::Nofile).current, "running with this limit of open files");
+    tracing::debug!(target: "admin::file_limit", files = ?getrlimit(Resource::Nofile).current, "running with this limit of open files");
 }
 
 fn raised(Rlimit { current, maximum }: Rlimit) -> Rlimit {

@@ -1,6 +1,7 @@
 //! Creates a librdkafka client. Unless the protocol is PLAINTEXT, its connections go through an in-process relay that
 //! adds TLS and SASL.
 
+use admin::connection::Connection;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::client::{Client, ClientContext};
 use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
@@ -9,7 +10,6 @@ use rdkafka::producer::{BaseProducer, Producer as _, ProducerContext, ThreadedPr
 
 use super::callback::create_relayed;
 use super::route::Route;
-use crate::connection::Connection;
 
 const REFUSED: &str = "librdkafka refuses this configuration";
 

@@ -4,6 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use admin::brokers::metadata_request;
+use admin::connection::Connection;
+use admin::error_advice::accepted;
+use admin::quorum::quorum_request;
+use admin::topics::{Deletion, creatable_topic, deleted_topics};
 use anyhow::{Context as _, Result, anyhow, bail};
 use client::{KeyType, coordinator_request};
 use tokio::runtime::Runtime;
@@ -12,12 +17,7 @@ use wire::messages::describe_quorum_response::PartitionData as QuorumState;
 use wire::messages::{CreateTopicsRequest, MetadataResponse};
 use wire::protocol::Request;
 
-use super::brokers::metadata_request;
-use super::connection::Connection;
-use super::duration::deadline_in;
-use super::error_advice::accepted;
-use super::quorum::quorum_request;
-use super::topics::{Deletion, creatable_topic, deleted_topics};
+use crate::duration::deadline_in;
 
 /// The pause between two requests while waiting for the cluster to reach a state.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -173,7 +173,7 @@ impl ClusterState {
             .map(|broker| {
                 (
                     broker.node_id.0,
-                    crate::connection::host_port(&broker.host, broker.port),
+                    admin::connection::host_port(&broker.host, broker.port),
                 )
             })
             .collect();

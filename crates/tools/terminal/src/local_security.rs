@@ -8,10 +8,9 @@ use std::io::Write as _;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
+use admin::connection::Connection;
+use admin::text_files::read_text;
 use anyhow::{Context as _, Result};
-
-use crate::connection::Connection;
-use crate::text_files::read_text;
 
 /// The subdirectory of the cluster's data directory that holds the security files.
 pub const FOLDER: &str = "security";

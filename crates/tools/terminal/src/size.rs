@@ -1,6 +1,6 @@
 //! Parses sizes and times with units, such as `50MB` and `7d`, into the plain numbers that Kafka's protocol uses.
 
-use super::duration::parse_duration;
+use crate::duration::parse_duration;
 
 /// The endings of the keys whose values are bytes, or bytes a second.
 const SIZE_ENDINGS: [&str; 4] = ["bytes", "_byte_rate", ".throttled.rate", ".bytes.per.second"];

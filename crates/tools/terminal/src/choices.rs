@@ -1,11 +1,10 @@
 //! The words with which options name the values of `admin`'s enums, and their help.
 
+use admin::configs::ResourceType;
+use admin::mirrors::Further;
+use admin::partitions::ElectionType;
+use admin::usage::{By, Order};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-
-use crate::configs::ResourceType;
-use crate::mirrors::Further;
-use crate::partitions::ElectionType;
-use crate::usage::{By, Order};
 
 /// An enum whose values a user can name.
 pub trait Choice: Copy + Send + Sync + 'static {
