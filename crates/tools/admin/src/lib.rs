@@ -45,6 +45,7 @@ pub mod printable;
 pub mod quorum;
 pub mod quotas;
 pub mod record_json;
+pub mod rescue;
 pub mod schemas;
 pub mod share_consumer;
 pub mod text_files;

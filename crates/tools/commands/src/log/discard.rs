@@ -1,13 +1,12 @@
 //! `klamm log discard`: deletes logs that brokers have set aside.
 
 use admin::brokers::Brokers;
+use admin::rescue::{aside_logs, call_about};
 use anyhow::{Result, ensure};
 use clap::Args;
 use metadata::proto::set_aside_call::Call;
 use terminal::connection_options::ConnectionArgs;
 use terminal::output::Output;
-
-use super::set_aside::{aside_logs, call_about};
 
 /// `klamm log discard`.
 #[derive(Debug, Args)]

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
 use admin::cluster::{AsideLog, describe_brokers, distinct};
+use admin::rescue::search;
 use admin::words::join_ids;
 use anyhow::Result;
 use clap::Args;
 use terminal::connection_options::ConnectionArgs;
 use terminal::output::{Output, note, table};
-
-use super::set_aside::search;
 
 /// `klamm log list`.
 #[derive(Debug, Args)]

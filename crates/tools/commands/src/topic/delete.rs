@@ -8,6 +8,7 @@ use admin::command_line::CommandLine;
 use admin::connection::{Cluster, Connection};
 use admin::error_advice::{Refusal, is_refused_with};
 use admin::mirrors::offsets_lost_with;
+use admin::rescue::aside_logs;
 use admin::topics::{DeletedTopic, Deletion, check_room, deleted_topics, deletion_warning, parse_topic_id};
 use admin::words::{join_ids, utc_text};
 use anyhow::{Result, ensure};
@@ -18,7 +19,6 @@ use terminal::output::{Output, note, table};
 use tokio::time::timeout;
 use types::{ErrorCode, TopicId};
 
-use crate::log::aside_logs;
 use crate::question::{ask, confirm};
 
 /// A broker that hangs delays the end of a purge by at most this time.

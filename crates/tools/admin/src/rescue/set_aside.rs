@@ -2,25 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use admin::brokers::Brokers;
-use admin::cluster::{AsideLog, findings_in, inspection_request};
-use admin::error_advice::accepted;
 use anyhow::{Context as _, Result};
 use metadata::proto::set_aside_call::Call;
 use metadata::proto::{SetAsideCall, SetAsidePaths, SetAsideReply};
 use types::Check;
 use wire::OwnCall as _;
 
+use crate::brokers::Brokers;
+use crate::cluster::{AsideLog, findings_in, inspection_request};
+use crate::error_advice::accepted;
+
 /// The number of logs in one call. The broker opens or syncs each of them, and must answer within the timeout.
 const PATHS_PER_CALL: usize = 16;
 
 /// The set-aside logs of all running brokers.
-pub(crate) async fn aside_logs(brokers: &mut Brokers) -> Result<Vec<AsideLog>> {
+pub async fn aside_logs(brokers: &mut Brokers) -> Result<Vec<AsideLog>> {
     Ok(search(brokers).await?.0)
 }
 
 /// Like [`aside_logs`], with the directories that couldn't be searched.
-pub(super) async fn search(brokers: &mut Brokers) -> Result<(Vec<AsideLog>, Check)> {
+pub async fn search(brokers: &mut Brokers) -> Result<(Vec<AsideLog>, Check)> {
     let request = inspection_request().with_topics(Some(Vec::new()));
     let (mut logs, mut check) = (Vec::new(), Check::default());
     for broker in brokers.ids() {
@@ -57,7 +58,7 @@ pub(super) async fn call(
 }
 
 /// Sends calls about `logs` to their brokers. Returns each reply with the logs that it is about.
-pub(super) async fn call_about<'a>(
+pub async fn call_about<'a>(
     brokers: &mut Brokers,
     logs: impl IntoIterator<Item = &'a AsideLog>,
     kind: impl Fn(SetAsidePaths) -> Call,

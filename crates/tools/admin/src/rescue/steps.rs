@@ -3,33 +3,36 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use admin::brokers::Brokers;
-use admin::cluster::AsideLog;
-use admin::topics::RecoveryPlan;
 use anyhow::{Context as _, Result};
 use metadata::proto::set_aside_call::Call;
 use metadata::proto::{ConfigEntry, RescueTopicRequest, SetAsidePaths, SetTopicAsideRequest};
 use metadata::record::uuid_bytes;
 use metadata::rescue_plan::{Candidate, Plan, plan};
 use serde::Serialize;
-use terminal::output::note;
 use types::TopicId;
 
 use super::set_aside::{aside_logs, call, call_about};
+use crate::brokers::Brokers;
+use crate::cluster::AsideLog;
+use crate::notices::note;
+use crate::topics::RecoveryPlan;
 
+/// A topic that is back.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Rescued {
-    pub(super) topic: String,
+pub struct Rescued {
+    /// Its name.
+    pub topic: String,
     /// The log end offset of each partition.
-    pub(super) log_end_offsets: Vec<i64>,
+    pub log_end_offsets: Vec<i64>,
     /// The partitions of which no broker had a log.
-    pub(super) missing_partitions: Vec<i32>,
+    pub missing_partitions: Vec<i32>,
     /// The number of logs with records or damaged bytes that stay aside.
-    pub(super) logs_left_aside: usize,
+    pub logs_left_aside: usize,
 }
 
 /// The rescue of one topic.
+#[derive(Debug)]
 pub(super) struct Rescue {
     /// The name of the set-aside logs.
     pub(super) source: String,
