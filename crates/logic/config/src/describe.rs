@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use crate::broker_keys::{broker_key, broker_keys, dynamic_keys};
+use crate::broker_keys::{broker_key, broker_keys, dynamic_keys, internal_keys};
 use crate::defaults::BrokerDefaults;
 use crate::group_keys::{GROUP_KEYS, INTERNAL_GROUP_KEYS, broker_key_of};
 use crate::key::{ConfigKey, ConfigType, UpdateMode};
@@ -153,7 +153,11 @@ where
 #[must_use]
 pub fn describe_broker(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
     let mut entries: Vec<ConfigEntry> = broker_keys()
-        .chain(dynamic_keys().filter(|row| broker.get(row.name).is_some()))
+        .chain(
+            dynamic_keys()
+                .chain(internal_keys())
+                .filter(|row| broker.get(row.name).is_some()),
+        )
         .map(|row| {
             let value = broker.get(row.name).or_else(|| row.default_text()).map(str::to_owned);
             let synonyms = places_of(row.name, &names_for(row.name), broker);
@@ -221,6 +225,7 @@ pub fn describe_group<'a>(own: impl Fn(&str) -> Option<&'a str>, broker: &Broker
 pub fn describe_cluster_default(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
     let mut entries: Vec<ConfigEntry> = broker_keys()
         .chain(dynamic_keys())
+        .chain(internal_keys())
         .filter_map(|row| {
             let set =
                 broker_places(row.name, broker).find(|place| place.source == ConfigSource::DynamicDefaultBroker)?;
@@ -456,7 +461,15 @@ mod tests {
     }
 
     #[test]
-    fn internal_keys_are_not_described() {
+    fn internal_keys_are_described_only_if_they_are_set() {
+        let file = Properties::parse("unclean.leader.election.interval.ms=10000\nsuper.users=User:a");
+        let entries = describe_broker(&BrokerDefaults::new(file));
+        assert!(entries.iter().all(|entry| entry.name != "super.users"));
+        let set = named(entries, "unclean.leader.election.interval.ms");
+        assert_eq!(
+            (set.value.as_deref(), set.source),
+            (Some("10000"), ConfigSource::StaticBroker)
+        );
         let entries = describe_broker(&BrokerDefaults::default());
         assert!(entries.iter().all(|entry| !entry.name.starts_with("unstable.")));
         assert!(entries.is_sorted_by_key(|entry| &entry.name));

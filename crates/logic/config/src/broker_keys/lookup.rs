@@ -24,7 +24,6 @@ const INTERNAL_TABLES: &[&[ConfigKey]] = &[
     log::INTERNAL_KEYS,
     replication::INTERNAL_KEYS,
     groups::INTERNAL_KEYS,
-    security::AUTHORIZER_KEYS,
     tiered::INTERNAL_KEYS,
 ];
 
@@ -62,8 +61,8 @@ pub fn broker_key(name: &str) -> Option<&'static ConfigKey> {
     let name = listeners_own.map_or(name, |(_, key)| key);
     // A key for one SASL mechanism has a second prefix: listener.name.NAME.MECHANISM.sasl.jaas.config.
     let mechanisms_own = listeners_own.and_then(|_| name.split_once('.')).map(|(_, key)| key);
-    let dynamic = [replication::DYNAMIC_KEYS];
-    let tables = || BROKER_TABLES.iter().chain(INTERNAL_TABLES).chain(&dynamic).copied();
+    let others = [security::AUTHORIZER_KEYS, replication::DYNAMIC_KEYS];
+    let tables = || BROKER_TABLES.iter().chain(INTERNAL_TABLES).chain(&others).copied();
     find(tables(), name).or_else(|| find(tables(), mechanisms_own?))
 }
 
@@ -75,8 +74,13 @@ pub fn broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
 /// All broker keys, including Kafka's internal keys and those that only exist as dynamic configuration.
 #[cfg(test)]
 pub(crate) fn all_broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
-    let hidden = INTERNAL_TABLES.iter().copied().flatten();
+    let hidden = internal_keys().chain(security::AUTHORIZER_KEYS);
     broker_keys().chain(hidden).chain(dynamic_keys())
+}
+
+/// Kafka's internal keys. DescribeConfigs returns them only if they are set.
+pub(crate) fn internal_keys() -> impl Iterator<Item = &'static ConfigKey> {
+    INTERNAL_TABLES.iter().copied().flatten()
 }
 
 /// Keys that only exist as dynamic configuration. DescribeConfigs returns them only if they are set.
@@ -112,6 +116,7 @@ mod tests {
             .iter()
             .chain(INTERNAL_TABLES)
             .copied()
+            .chain([security::AUTHORIZER_KEYS])
             .chain([TOPIC_KEYS, INTERNAL_TOPIC_KEYS, crate::topic_schema::SCHEMA_KEYS])
             .flatten()
     }
@@ -127,13 +132,19 @@ mod tests {
 
     #[test]
     fn names_are_unique_and_ordered_within_their_table() {
-        for table in BROKER_TABLES.iter().chain(INTERNAL_TABLES).copied().chain([TOPIC_KEYS]) {
+        for table in BROKER_TABLES
+            .iter()
+            .chain(INTERNAL_TABLES)
+            .copied()
+            .chain([security::AUTHORIZER_KEYS, TOPIC_KEYS])
+        {
             assert!(table.windows(2).all(|pair| pair[0].name < pair[1].name));
         }
         let mut names: Vec<_> = BROKER_TABLES
             .iter()
             .chain(INTERNAL_TABLES)
             .copied()
+            .chain([security::AUTHORIZER_KEYS])
             .flatten()
             .map(|row| row.name)
             .collect();

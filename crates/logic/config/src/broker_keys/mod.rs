@@ -18,4 +18,4 @@ mod transactions;
 #[cfg(test)]
 pub(crate) use lookup::all_broker_keys;
 pub use lookup::{BROKER_TABLES, broker_key, broker_keys};
-pub(crate) use lookup::{dynamic_keys, is_plugins, is_removed, nearest_broker_key};
+pub(crate) use lookup::{dynamic_keys, internal_keys, is_plugins, is_removed, nearest_broker_key};
