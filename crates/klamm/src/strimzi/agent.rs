@@ -15,7 +15,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use axum::routing::get;
 use clap::Args;
-use config::security::ClientAuth;
+use config::security::{ClientAuth, TlsConfig};
 use config::{Endpoint, ServerConfig};
 use http_server::{HttpListener, Reuse, SocketBudget};
 
@@ -28,7 +28,7 @@ const CONNECTIONS: usize = 4;
 /// The agent's addresses. Only tests change them.
 #[derive(Debug, Args)]
 pub(crate) struct AgentPorts {
-    /// Where the operator asks, with mutual TLS.
+    /// Where the operator asks, with mutual TLS if the nodes use TLS.
     #[arg(long, hide = true, default_value = "0.0.0.0:8443")]
     strimzi_agent: SocketAddr,
     /// Where the readiness probe asks.
@@ -53,11 +53,11 @@ impl AgentPorts {
     /// Serves both ports until the runtime ends.
     pub(crate) async fn serve(&self, config: &ServerConfig, health: Arc<NodeHealth>) -> Result<()> {
         // These are the node's certificate and the cluster's authority, which has also signed the operator's.
-        let stores = config.security.to_controllers.tls.clone();
-        let stores = stores.filter(|stores| stores.truststore.is_some());
-        let mut stores =
-            stores.context("Strimzi's agent needs the keystore and truststore of the controllers' listener")?;
-        stores.client_auth = ClientAuth::Required;
+        // If the resource turns off TLS between nodes, the operator asks without TLS.
+        let stores = config.security.to_controllers.tls.clone().map(|stores| TlsConfig {
+            client_auth: ClientAuth::Required,
+            ..stores
+        });
         let agent = Arc::new(Agent {
             health,
             is_broker: config.roles.broker,
@@ -68,7 +68,7 @@ impl AgentPorts {
             .route("/v1/broker-state", get(broker_state))
             .route("/v1/broker-state/", get(broker_state))
             .with_state(agent);
-        let secured = Some(tls::Server::new(&stores)?);
+        let secured = stores.as_ref().map(tls::Server::new).transpose()?;
         for (address, tls) in [(self.strimzi_agent, secured), (self.strimzi_probe, None)] {
             let endpoint = Endpoint {
                 host: address.ip().to_string(),

@@ -225,9 +225,26 @@ fn without_a_quorum_a_controller_is_ready_and_a_broker_is_starting() {
 }
 
 #[test]
+fn without_tls_between_nodes_the_operator_reaches_the_agent_and_the_controller() {
+    let mut pod = Pod::new();
+    pod.start_ready(
+        "listener.security.protocol.map=CONTROLPLANE-9090:PLAINTEXT,REPLICATION-9091:PLAINTEXT,OUTSIDE-9094:PLAINTEXT",
+    );
+    let (agent, controller) = (pod.address(3), pod.address(0));
+    pod.klamm(&format!("healthcheck --url http://{agent}/v1/broker-state/"))
+        .unwrap();
+    pod.klamm(&format!("quorum describe --bootstrap-controller {controller}"))
+        .unwrap();
+}
+
+#[test]
 fn what_cant_work_ends_the_start_with_its_cause() {
     let mut pod = Pod::new();
     pod.assert_refused("metric.reporters=a.CruiseControlMetricsReporter", "spec.cruiseControl");
+    pod.assert_refused(
+        "listener.name.controlplane-9090.ssl.client.auth=none",
+        "strimzi.io/internal-cluster-security",
+    );
     pod.assert_refused("authorizer.class.name=a.B", "Java classes can't be loaded");
     let segment = "data-1/kafka-log0/__cluster_metadata-0/00000000000000000000.log";
     pod.write(segment, "records");
