@@ -11,9 +11,10 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use config::security::{Setting, Store, TlsConfig};
 use config::{Endpoint, ProviderSources};
-use http_client::{Request, StatusCode, header};
+use http_client::{HttpError, Request, StatusCode, header};
 use serde::Deserialize;
 use terminal::program::runtime;
+use tokio::time::{sleep, timeout};
 
 /// Where Kubernetes mounts `token`, `ca.crt` and `namespace`. `KLAMM_SERVICE_ACCOUNT_DIR` names another directory.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -21,6 +22,8 @@ const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// After this time the start fails, and Kubernetes repeats it.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+/// The pause before a retry, unless `Retry-After` asks for a longer one.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 type Entries = BTreeMap<String, String>;
 
@@ -79,11 +82,36 @@ fn get(name: &str) -> Result<Entries> {
         }),
         ..TlsConfig::default()
     })?;
-    let exchange = http_client::send(request, Some(&*client), ANSWER_BYTES_MAX);
-    let answer = runtime()?.block_on(async { tokio::time::timeout(ANSWER_WITHIN, exchange).await });
-    let answer = answer.map_err(|_| anyhow!("the API server {server} didn't answer within {ANSWER_WITHIN:?}"))?;
-    let (status, body) = answer.with_context(|| format!("the request to the API server {server} failed"))?;
-    entries(status, &body)
+    let mut result = Err(anyhow!(
+        "the API server {server} didn't answer within {ANSWER_WITHIN:?}"
+    ));
+    let attempts = async {
+        loop {
+            let answer = http_client::send(request.clone(), Some(&*client), ANSWER_BYTES_MAX).await;
+            let pause = retry_after(&answer);
+            let answer = answer.with_context(|| format!("the request to the API server {server} failed"));
+            result = answer.and_then(|answer| entries(answer.status(), answer.body()));
+            let Some(pause) = pause else { break };
+            sleep(pause).await;
+        }
+    };
+    // After a timeout, the last attempt's error is the result.
+    let _ = runtime()?.block_on(async { timeout(ANSWER_WITHIN, attempts).await });
+    result
+}
+
+/// The pause before the next attempt, if the API server is overloaded or restarting.
+fn retry_after(answer: &http_client::Answer) -> Option<Duration> {
+    match answer {
+        Ok(answer) if answer.status() == StatusCode::TOO_MANY_REQUESTS || answer.status().is_server_error() => {
+            let asked = answer.headers().get(header::RETRY_AFTER);
+            let seconds = asked.and_then(|value| value.to_str().ok()?.parse().ok());
+            Some(Duration::from_secs(seconds.unwrap_or(0)).max(RETRY_PAUSE))
+        }
+        Ok(_) => None,
+        Err(HttpError::Handshake(error)) if error.is_refusal() => None,
+        Err(_) => Some(RETRY_PAUSE),
+    }
 }
 
 fn api_server() -> Option<Endpoint> {
@@ -141,6 +169,17 @@ mod tests {
         for name in ["", "..", "b/c", "b?watch", "b%2f"] {
             assert!(api_path("a", name).is_err() && api_path(name, "a").is_err(), "{name}");
         }
+    }
+
+    #[test]
+    fn a_retry_waits_as_long_as_the_server_asks() {
+        let pause = |status: u16, asked: &str| {
+            let head = http_client::Response::builder().status(status);
+            retry_after(&Ok(head.header(header::RETRY_AFTER, asked).body(Vec::new()).unwrap()))
+        };
+        assert_eq!(pause(429, "7"), Some(Duration::from_secs(7)));
+        assert_eq!(pause(503, "soon"), Some(RETRY_PAUSE));
+        assert_eq!(pause(403, "7"), None);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::pin::Pin;
 use std::{io, iter};
 
-pub use hyper::http::{Request, StatusCode, Uri, header, request};
+pub use hyper::http::{Request, Response, StatusCode, Uri, header, request};
 use reqwest::ClientBuilder;
 use reqwest::redirect::Policy;
 use tls::HandshakeError;
@@ -20,8 +20,8 @@ pub enum HttpError {
     Other(String),
 }
 
-/// The status and the body of a response.
-pub type Answer = Result<(StatusCode, Vec<u8>), HttpError>;
+/// A response with its body.
+pub type Answer = Result<Response<Vec<u8>>, HttpError>;
 
 /// What all clients share: a request reaches only the host of its URL, whatever redirects and proxy variables say.
 pub fn builder() -> ClientBuilder {
@@ -59,7 +59,7 @@ async fn exchange(request: Request<String>, tls: Option<&tls::Client>, bytes_max
         }
     }
     body.truncate(bytes_max);
-    Ok((response.status(), body))
+    Ok(Response::<reqwest::Body>::from(response).map(|_| body))
 }
 
 async fn execute(builder: ClientBuilder, request: Request<String>) -> reqwest::Result<reqwest::Response> {

@@ -86,10 +86,11 @@ impl Endpoint {
         let exchange = async { http_client::send(request, self.current_tls().await, MAX_DOCUMENT_BYTES + 1).await };
         let answer = tokio::time::timeout(self.timeout, exchange).await;
         let answer = answer.map_err(|_| OAuthError::unavailable(format!("no response within {:?}", self.timeout)))?;
-        let (status, body) = answer.map_err(|error| match error {
+        let answer = answer.map_err(|error| match error {
             HttpError::Handshake(error) => OAuthError::new(&error, error.is_refusal()),
             HttpError::Other(text) => OAuthError::unavailable(text),
         })?;
+        let (status, body) = (answer.status(), answer.into_body());
         if body.len() > MAX_DOCUMENT_BYTES {
             Err(OAuthError::unavailable(
                 "can't read the response: length limit exceeded",

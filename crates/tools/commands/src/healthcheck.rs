@@ -78,8 +78,11 @@ fn get(url: Uri, timeout: Duration) -> Result<(u16, String)> {
     let request = Request::get(url).header("connection", "close").body(String::new())?;
     let exchange = http_client::send(request, None, ANSWER_BYTES_MAX);
     let answer = runtime()?.block_on(async { tokio::time::timeout(timeout, exchange).await });
-    let (status, body) = answer.map_err(|_| anyhow!("no response within {timeout:?}"))??;
-    Ok((status.as_u16(), String::from_utf8_lossy(&body).into_owned()))
+    let answer = answer.map_err(|_| anyhow!("no response within {timeout:?}"))??;
+    Ok((
+        answer.status().as_u16(),
+        String::from_utf8_lossy(answer.body()).into_owned(),
+    ))
 }
 
 #[cfg(test)]

@@ -149,7 +149,8 @@ async fn send(route: &Route, method: &str, address: &str, path: &str, body: &str
     }
     let request = request.body(body.to_owned())?;
     let answer = http_client::send(request, route.tls.as_deref(), ANSWER_BYTES_MAX).await;
-    let (status, answer) = answer.with_context(|| format!("the registry at {address}"))?;
+    let answer = answer.with_context(|| format!("the registry at {address}"))?;
+    let (status, answer) = (answer.status(), answer.into_body());
     ensure!(
         answer.len() < ANSWER_BYTES_MAX,
         "the registry's response exceeds {ANSWER_BYTES_MAX} bytes"

@@ -35,8 +35,9 @@ fn stores(keystore: Option<String>, trusted: &Authority) -> TlsConfig {
     }
 }
 
-/// Gives the `secrets`, by their paths, to the bearer of the token `right`.
+/// Gives the `secrets`, by their paths, to the bearer of the token `right`. It is overloaded at first.
 async fn api_server(socket: TcpListener, server: Arc<tls::Server>, secrets: Value) {
+    let mut overloads = [429, 503].into_iter();
     loop {
         let Ok(accepted) = server.accept(socket.accept().await.unwrap().0).await else {
             continue;
@@ -49,6 +50,9 @@ async fn api_server(socket: TcpListener, server: Arc<tls::Server>, secrets: Valu
             Some(data) if head.contains(": Bearer right\r\n") => (200, json!({"data": data}).to_string()),
             _ => (403, json!({"message": "no such role"}).to_string()),
         };
+        let (status, body) = overloads
+            .next()
+            .map_or((status, body), |status| (status, String::new()));
         let response = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len());
         stream.write_all(response.as_bytes()).await.unwrap();
         stream.flush().await.unwrap();
