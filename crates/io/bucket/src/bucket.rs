@@ -31,8 +31,9 @@ pub trait Bucket: Debug + Send + Sync + 'static {
     /// Deletes objects. A missing one is no error.
     async fn delete(&self, names: Vec<String>) -> Result<(), BucketError>;
 
-    /// Whether deleted objects stay as versions. Only S3 tells, in its response to a write.
-    fn keeps_versions(&self) -> Option<bool> {
+    /// Whether the deleted object `name` can still be read by its version. Only S3 tells, and only for the first small
+    /// object that this handle has written.
+    async fn keeps_version(&self, _name: &str) -> Option<Result<bool, BucketError>> {
         None
     }
 }

@@ -142,11 +142,12 @@ async fn list(bucket: &dyn Bucket, name: &str) -> Result<String> {
 async fn delete(bucket: &dyn Bucket, small: &str, large: &str) -> Result<String> {
     bucket.delete(vec![small.to_owned(), large.to_owned()]).await?;
     match bucket.get(small, None).await {
-        Err(BucketError::Missing(_)) => Ok(String::from(match bucket.keeps_versions() {
-            Some(true) => "versions stay until a lifecycle rule expires them: see docs/guide/bucket.md",
-            Some(false) => "versioning is off, so a lost object can't be put back",
-            None => "",
-        })),
+        Err(BucketError::Missing(_)) => Ok(match bucket.keeps_version(small).await {
+            Some(Ok(true)) => "versions stay until a lifecycle rule expires them: see docs/guide/bucket.md".to_owned(),
+            Some(Ok(false)) => "versioning is off, so a lost object can't be put back".to_owned(),
+            Some(Err(error)) => format!("couldn't check whether a deleted object can be put back: {error}"),
+            None => String::new(),
+        }),
         Err(error) => Err(error.into()),
         Ok(_) => bail!("{small} is still there: allow the credentials to delete"),
     }

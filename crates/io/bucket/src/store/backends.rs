@@ -41,7 +41,13 @@ pub(super) struct Backend {
     /// Without and with checksums on writes. S3's Object Lock demands them, and some of S3's relatives refuse them.
     stores: [OnceCell<Store>; 2],
     sends_checksums: AtomicBool,
-    pub(super) keeps_versions: OnceLock<bool>,
+    pub(super) first_write: OnceLock<Written>,
+}
+
+/// An object that was written to S3.
+pub(super) struct Written {
+    pub(super) path: object_store::path::Path,
+    pub(super) version: Option<String>,
 }
 
 impl Backend {
@@ -57,7 +63,7 @@ impl Backend {
             connector,
             stores: Default::default(),
             sends_checksums: AtomicBool::new(false),
-            keeps_versions: OnceLock::new(),
+            first_write: OnceLock::new(),
         };
         if config.endpoint.is_none() {
             backend.config.endpoint = backend
@@ -104,8 +110,10 @@ impl Backend {
         }
         let version = written.map_err(failure)?.version;
         if self.is_s3() {
-            self.keeps_versions
-                .get_or_init(|| version.is_some_and(|id| id != "null"));
+            self.first_write.get_or_init(|| Written {
+                path: path.clone(),
+                version: version.filter(|id| id != "null"),
+            });
         }
         Ok(())
     }

@@ -173,8 +173,25 @@ impl Bucket for Objects {
         Ok(top.await?.common_prefixes.iter().map(Path::to_string).collect())
     }
 
-    fn keeps_versions(&self) -> Option<bool> {
-        self.backend.keeps_versions.get().copied()
+    async fn keeps_version(&self, name: &str) -> Option<Result<bool, BucketError>> {
+        let path = Path::from(name);
+        let written = self.backend.first_write.get().filter(|written| written.path == path)?;
+        if written.version.is_none() {
+            return Some(Ok(false));
+        }
+        // A version id proves nothing: Cloudflare R2 sends one, and keeps no versions.
+        let options = GetOptions {
+            version: written.version.clone(),
+            ..GetOptions::default()
+        };
+        let read = self.call(move |store| async move {
+            match store.get_opts(&path, options).await {
+                Ok(_) => Ok(true),
+                Err(object_store::Error::NotFound { .. }) => Ok(false),
+                Err(error) => Err(failure(error)),
+            }
+        });
+        Some(read.await)
     }
 
     async fn delete(&self, names: Vec<String>) -> Result<(), BucketError> {

@@ -87,6 +87,7 @@ impl HttpService for Recorder {
         self.requests.send_modify(|requests| requests.push(line));
         let mut response = HttpResponse::new(body.to_owned().into());
         *response.status_mut() = status.try_into().unwrap();
+        response.headers_mut().insert("content-length", body.len().into());
         response.headers_mut().insert("etag", 1.into());
         response.headers_mut().insert("x-amz-version-id", 1.into());
         Ok(response)
@@ -176,10 +177,23 @@ async fn a_bucket_with_object_lock_gets_checksums_from_its_first_refusal_on() {
     let bucket = recorder.bucket(S3);
     bucket.put("x", "abc".into()).await.unwrap();
     bucket.put("y", "abc".into()).await.unwrap();
-    assert_eq!((recorder.requests().len(), bucket.keeps_versions()), (3, Some(true)));
+    assert_eq!(recorder.requests().len(), 3);
     let (bucket, large) = (recorder.bucket(S3), Bytes::from(vec![0; PART_BYTES + 1]));
     bucket.put("x", large.clone()).await.unwrap_err();
     bucket.put("x", large).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_version_counts_only_if_it_can_be_read() {
+    let recorder = Recorder::new(|request| match request.split_once("?versionId=1") {
+        Some((start, _)) => (start.rsplit('/').next().unwrap().parse().unwrap(), ""),
+        None => (200, ""),
+    });
+    for (status, expected) in [("200", Some(true)), ("404", Some(false)), ("403", None), ("501", None)] {
+        let bucket = recorder.bucket(S3);
+        bucket.put(status, "abc".into()).await.unwrap();
+        assert_eq!(bucket.keeps_version(status).await.unwrap().ok(), expected, "{status}");
+    }
 }
 
 #[tokio::test]
