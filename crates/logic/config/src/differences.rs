@@ -94,6 +94,7 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.bucket.encryption.kms.key.id",
     "klamm.bucket.endpoint",
     "klamm.bucket.keep.ms",
+    "klamm.bucket.path.style",
     "klamm.bucket.point.interval.ms",
     "klamm.bucket.region",
     "klamm.bucket.restore",

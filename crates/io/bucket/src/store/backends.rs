@@ -144,10 +144,10 @@ impl Backend {
                 return Ok(Arc::new(files.with_fsync(true)));
             }
         };
-        let endpoint = self.endpoint(kind);
+        let mut endpoint = self.endpoint(kind);
         // An address from a variable may hold a key, so the error doesn't quote it.
         let is_valid = |url: &Url| url.has_host() && !endpoint.contains(['@', '?', ' ']);
-        let url = Url::parse(&endpoint).ok().filter(is_valid).ok_or_else(|| {
+        let mut url = Url::parse(&endpoint).ok().filter(is_valid).ok_or_else(|| {
             BucketError::Unavailable("the store's endpoint isn't an address like https://HOST:PORT".to_owned())
         })?;
         if self
@@ -155,6 +155,12 @@ impl Backend {
             .is_some_and(|named| named.trim_end_matches('/') == endpoint)
         {
             tracing::info!(%url, "the bucket's endpoint is that of the cloud's variables");
+        }
+        if kind == StoreKind::S3 && !self.config.is_path_style {
+            endpoint = endpoint.replacen("://", &format!("://{name}."), 1);
+            url = Url::parse(&endpoint).map_err(|_| {
+                BucketError::Unavailable("klamm.bucket.path.style=false needs an endpoint with a host name".to_owned())
+            })?;
         }
         let guard = Guard {
             inner: Arc::clone(&self.connector),
@@ -199,7 +205,7 @@ impl Backend {
             .with_bucket_name(name)
             .with_region(self.region())
             .with_config(AmazonS3ConfigKey::S3Endpoint, endpoint)
-            .with_virtual_hosted_style_request(false)
+            .with_virtual_hosted_style_request(!self.config.is_path_style)
             // TLS protects the body, so its hash would only cost time.
             .with_unsigned_payload(!is_plain(&self.config))
             .with_client_options(self.options())

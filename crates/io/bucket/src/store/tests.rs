@@ -197,6 +197,17 @@ async fn a_version_counts_only_if_it_can_be_read() {
 }
 
 #[tokio::test]
+async fn without_path_style_the_host_names_the_bucket() {
+    let recorder = Recorder::new(|_| (200, ""));
+    let keys = format!("{S3} path.style=false");
+    recorder.bucket(&keys).put("x", "abc".into()).await.unwrap();
+    let numeric = recorder.bucket(&format!("{keys} endpoint=http://127.0.0.1:1"));
+    let error = numeric.put("x", "abc".into()).await.unwrap_err();
+    assert!(error.to_string().contains("a host name"), "{error}");
+    assert_eq!(recorder.requests(), ["PUT https://logs.store.invalid/a/x 3"]);
+}
+
+#[tokio::test]
 async fn static_keys_can_ask_for_encryption() {
     let recorder = Recorder::new(|_| (200, ""));
     let bucket = recorder.bucket(&format!("{S3} encryption=aws:kms encryption.kms.key.id=alias/a"));

@@ -74,6 +74,7 @@ fn bucket_in(folder: &TempDir) -> BucketConfig {
         region: None,
         encryption: None,
         kms_key_id: None,
+        is_path_style: true,
         has_cloud_credentials: false,
         access_key: None,
         secret_key: None,

@@ -24,6 +24,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The address of object storage other than the cloud's own, as in https://store.example.com:9000.";
     "klamm.bucket.keep.ms": Long = "86400000", AtLeast(3_600_000); ReadOnly Acts;
         "How long restore points stay in the bucket, and with them the records that were deleted since.";
+    "klamm.bucket.path.style": Boolean = "true", Any; ReadOnly Acts;
+        "Whether requests to S3 name the bucket in the path. With false, the bucket's name precedes the endpoint's host (virtual-hosted style).";
     "klamm.bucket.point.interval.ms": Long = "10000", Between(100, 3_600_000); ReadOnly Acts;
         "The time between two restore points.";
     "klamm.bucket.region": String = null, Any; ReadOnly Acts;

@@ -36,6 +36,8 @@ pub struct BucketConfig {
     pub url: BucketUrl,
     /// The store's `http://` or `https://` address, if it isn't the cloud's own.
     pub endpoint: Option<String>,
+    /// Whether requests to S3 name the bucket in the path, instead of the host.
+    pub is_path_style: bool,
     /// The region of an S3 bucket.
     pub region: Option<String>,
     /// The value of S3's header `x-amz-server-side-encryption`.
@@ -183,6 +185,7 @@ impl BucketConfig {
         let config = Self {
             url: read_url(reader)?,
             endpoint: read_endpoint(reader),
+            is_path_style: reader.boolean("klamm.bucket.path.style"),
             region: reader.given(REGION).map(str::to_owned),
             encryption: reader.given(ENCRYPTION).map(str::to_owned),
             kms_key_id: reader.given(KMS_KEY_ID).map(str::to_owned),
