@@ -8,6 +8,7 @@ mod cpu_waits;
 mod hangup;
 #[cfg(target_os = "linux")]
 mod linux;
+mod loopback;
 #[cfg(target_os = "linux")]
 mod memory_limit;
 pub mod portable;
@@ -20,5 +21,6 @@ pub use cpu_waits::{CpuLimits, Throttling, run_queue_time};
 pub use hangup::is_hangup_ignored;
 #[cfg(target_os = "linux")]
 pub use linux::*;
+pub use loopback::bind_loopback;
 #[cfg(not(target_os = "linux"))]
 pub use portable::*;

@@ -1,6 +1,6 @@
 //! The console of `klamm dev`. It runs in the supervising process, so it goes on while a node is killed.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::TcpListener;
 
 use admin::connection::Connection;
 use anyhow::{Context as _, Result};
@@ -10,9 +10,7 @@ use terminal::local_security::MECHANISM;
 
 /// Binds `port`. Without one, it binds the usual port, or any free port if that is in use.
 fn bind(port: Option<u16>) -> Result<TcpListener> {
-    let bind = |port| {
-        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).with_context(|| format!("the console can't use port {port}"))
-    };
+    let bind = |port| platform::bind_loopback(port).with_context(|| format!("the console can't use port {port}"));
     match port {
         Some(port) => bind(port),
         None => bind(console::DEFAULT_PORT).or_else(|_| bind(0)),

@@ -3,7 +3,7 @@
 //!
 //! So the address outlives a killed node, and no node can fail because another program has taken the usual port.
 
-use std::net::{self, Ipv4Addr, SocketAddr};
+use std::net::{self, SocketAddr};
 use std::time::Duration;
 use std::{io, thread};
 
@@ -23,8 +23,6 @@ const LISTENER_KEY: &str = "klamm.schema.registry.listener";
 const DECIDING_KEYS: [&str; 3] = [LISTENER_KEY, "listeners", "listener.security.protocol.map"];
 /// The pause after a failed `accept`, which usually lacks a file descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// The time limit for a connection that tests whether the usual port is in use.
-const PROBE_WITHIN: Duration = Duration::from_secs(1);
 /// The time limit for the request for the cluster's level.
 const LEVEL_WITHIN: Duration = Duration::from_secs(10);
 
@@ -118,16 +116,12 @@ pub(super) fn needs_upgrade(connection: &Connection) -> Result<bool> {
 }
 
 fn bind(port: u16) -> Result<net::TcpListener> {
-    net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-        .with_context(|| format!("the schema registry can't use port {port}"))
+    platform::bind_loopback(port).with_context(|| format!("the schema registry can't use port {port}"))
 }
 
 /// Binds `port`, or any free port if it is in use.
 fn bind_preferred(port: u16) -> Result<net::TcpListener> {
-    // macOS would bind 127.0.0.1 beside a program that listens on all addresses, and so take that program's clients.
-    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let is_served = cfg!(target_os = "macos") && net::TcpStream::connect_timeout(&address, PROBE_WITHIN).is_ok();
-    if !is_served && let Ok(listener) = bind(port) {
+    if let Ok(listener) = bind(port) {
         return Ok(listener);
     }
     note(&format!(

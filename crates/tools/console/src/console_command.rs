@@ -126,7 +126,7 @@ impl ConsoleArguments {
 
     fn bind(&self, settings: &ConsoleSettings) -> Result<TcpListener> {
         let Some(endpoint) = &self.listen else {
-            let usual = TcpListener::bind(("127.0.0.1", DEFAULT_PORT));
+            let usual = platform::bind_loopback(DEFAULT_PORT);
             return Ok(usual.or_else(|_| TcpListener::bind("127.0.0.1:0"))?);
         };
         let host = if endpoint.host.is_empty() {

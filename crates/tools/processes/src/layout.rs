@@ -1,7 +1,7 @@
 //! The addresses of a cluster's nodes on this machine.
 
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use anyhow::{Context, bail};
@@ -164,7 +164,7 @@ fn new_places(count: u16, choice: PortChoice) -> anyhow::Result<Vec<NodePlace>> 
 }
 
 fn is_free(port: u16) -> bool {
-    TcpListener::bind(("127.0.0.1", port)).is_ok()
+    platform::bind_loopback(port).is_ok()
 }
 
 fn free_places(count: u16) -> anyhow::Result<Vec<NodePlace>> {

@@ -6,7 +6,7 @@
 //! For the same reason, a process takes its ports from blocks that it has claimed until its end. The claim is a UDP
 //! socket on the block's first port. So two clusters on one machine never get the same port.
 
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, UdpSocket};
 use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 
@@ -50,7 +50,7 @@ impl Claims {
     };
 
     fn free_port(&mut self) -> Option<u16> {
-        let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok();
+        let is_free = |port: &u16| platform::bind_loopback(*port).is_ok();
         loop {
             if let Some(port) = self.unused.find(is_free) {
                 return Some(port);
