@@ -6,10 +6,12 @@
 
 mod body;
 mod connection;
+mod host;
 mod listener;
 mod write_deadline;
 
 pub use body::read_body;
 pub use connection::{CertifiedUser, Peer, Reuse};
+pub use host::is_fixed_host;
 pub use listener::HttpListener;
 pub use rpc::SocketBudget;

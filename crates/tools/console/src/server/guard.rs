@@ -4,11 +4,10 @@
 //!   With TLS, the browser has checked the name against the certificate.
 //! - ORIGIN-2: only the console's own pages can send a POST. Another site can only link to a page.
 
-use std::net::IpAddr;
-
 use axum::http::header::{HOST, ORIGIN};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method};
+use http_server::is_fixed_host;
 
 use super::settings::ConsoleSettings;
 
@@ -36,7 +35,7 @@ pub(super) fn check(settings: &ConsoleSettings, method: &Method, headers: &Heade
     let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
     let is_named = |host: &str| settings.hosts.iter().any(|known| known.eq_ignore_ascii_case(host));
     let host = text(HOST.as_str()).and_then(authority);
-    let host = host.filter(|host| settings.tls.is_some() || is_fixed(host.host()) || is_named(host.host()));
+    let host = host.filter(|host| settings.tls.is_some() || is_fixed_host(host.host()) || is_named(host.host()));
     let host = host.ok_or(Refusal::UnknownHost)?;
 
     // A proxy may end TLS, so the scheme isn't compared. Browsers send Sec-Fetch-Site only to loopback and with TLS.
@@ -56,12 +55,6 @@ pub(super) fn check(settings: &ConsoleSettings, method: &Method, headers: &Heade
 
 fn authority(text: &str) -> Option<Authority> {
     text.parse().ok().filter(|_| !text.contains('@'))
-}
-
-/// Whether DNS has no say in what the host means.
-fn is_fixed(host: &str) -> bool {
-    let last_label = host.rsplit('.').next().unwrap_or(host);
-    last_label.eq_ignore_ascii_case("localhost") || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
 }
 
 #[cfg(test)]
