@@ -7,14 +7,15 @@ use std::sync::atomic::Ordering;
 use access::Principal;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::{Request, State};
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN, WWW_AUTHENTICATE};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN, USER_AGENT, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
+use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::Response;
 use axum::{BoxError, Router};
 use bytes::Bytes;
 use futures::StreamExt as _;
-use http_server::{CertifiedUser, HttpListener, Peer, read_body};
+use http_server::{CertifiedUser, HttpListener, Peer, is_fixed_host, read_body};
 use logging::RepeatedWarnings;
 use login::{Images, SecuredListener};
 use rpc::proto::RegistryRequest;
@@ -35,6 +36,8 @@ struct Entrance {
     registry: Arc<Registry>,
     /// The listener whose users must log in. `None` without SASL.
     users: Option<Arc<SecuredListener>>,
+    /// Whether the port has no protection but its loopback address.
+    relies_on_loopback: bool,
     images: Images,
     budget: Arc<Semaphore>,
     denials: RepeatedWarnings<1>,
@@ -69,6 +72,7 @@ pub fn serve(registry: &Arc<Registry>, ports: impl Iterator<Item = Port>, images
     for Port { listener, secured } in ports {
         let entrance = Entrance {
             registry: Arc::clone(registry),
+            relies_on_loopback: secured.is_none() && listener.socket.local_addr().is_ok_and(|it| it.ip().is_loopback()),
             users: secured.filter(|it| it.has_sasl()),
             images: Arc::clone(images),
             budget: Arc::clone(&budget),
@@ -103,6 +107,10 @@ impl Entrance {
         if head.method != Method::GET && is_from_other_site(&head.headers) {
             return Err(Answer::error(403, "a page of another site can't change the registry"));
         }
+        if self.relies_on_loopback && self.is_browser_with_unknown_host(&head.headers) {
+            let advice = "in a browser, use localhost or an IP address, or add this host name to klamm.console.hosts";
+            return Err(Answer::error(403, advice));
+        }
         let body = self.read(body).await?;
         let method = if head.method == Method::HEAD {
             "GET"
@@ -122,6 +130,25 @@ impl Entrance {
         }
         let body = self.budgeted(body)?;
         Ok(Answer { status, body })
+    }
+
+    /// Another site can point its own name at 127.0.0.1, and then has the same origin (DNS rebinding). Clients that
+    /// aren't browsers may use any name, such as `host.docker.internal`.
+    fn is_browser_with_unknown_host(&self, headers: &HeaderMap) -> bool {
+        let text = |name: HeaderName| headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default();
+        let is_known = |host: &str| {
+            let named = self
+                .registry
+                .config
+                .defaults
+                .get("klamm.console.hosts")
+                .unwrap_or_default();
+            is_fixed_host(host) || named.split(',').any(|it| it.trim().eq_ignore_ascii_case(host))
+        };
+        let agent = text(USER_AGENT);
+        let is_browser =
+            headers.contains_key(ORIGIN) || (agent.starts_with("Mozilla/") && !agent.contains("PowerShell/"));
+        is_browser && !text(HOST).parse::<Authority>().is_ok_and(|it| is_known(it.host()))
     }
 
     /// As on Kafka's listeners, a certificate names the user only where there is no SASL.

@@ -53,7 +53,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "klamm.console.client.listener": String = null, Any; ReadOnly Acts;
         "The name of the listener on which the console connects to the brokers. By default the first one with SASL, if there is one. Kafka doesn't have this setting.";
     "klamm.console.hosts": List = "", List; ReadOnly Acts;
-        "Further host names under which browsers reach a console without TLS, such as that of a proxy. Kafka doesn't have this setting.";
+        "Further host names under which browsers reach a console without TLS, such as that of a proxy. They also apply to a schema registry on a loopback address. Kafka doesn't have this setting.";
     "klamm.console.insecure": Boolean = "false", Any; ReadOnly Acts;
         "Whether the console may listen beyond loopback without TLS or without sign-in. Kafka doesn't have this setting.";
     "klamm.console.listener": String = null, Any; ReadOnly Acts;

@@ -183,6 +183,26 @@ fn a_wrong_topic_is_refused_and_two_registries_take_turns() {
 }
 
 #[test]
+fn a_browser_needs_a_known_host_name_on_loopback() {
+    let cluster = with_registry(1)
+        .property("klamm.console.hosts", "proxy.test")
+        .start()
+        .unwrap();
+    let rest = Rest::of(&cluster, 1);
+    for (method, host, header, is_refused) in [
+        ("DELETE", "other.test:1", ("Origin", "http://other.test:1"), true),
+        ("GET", "other.test:1", ("User-Agent", "Mozilla/5.0"), true),
+        ("DELETE", "other.test:1", ("User-Agent", "Java/21"), false),
+        ("GET", "other.test:1", ("User-Agent", "Mozilla/5.0 PowerShell/7"), false),
+        ("DELETE", "localhost:1", ("Origin", "http://localhost:1"), false),
+        ("DELETE", "proxy.test", ("Origin", "http://proxy.test"), false),
+    ] {
+        let reply = Visitor::of(&rest.address).send(method, "/subjects/a", &[("Host", host), header], "");
+        assert_eq!(reply.unwrap().status == 403, is_refused, "{host} {header:?}");
+    }
+}
+
+#[test]
 fn no_id_returns_after_the_topic_was_deleted_replaced_or_purged() {
     let cluster = with_registry(1).start().unwrap();
     let rest = Rest::of(&cluster, 1);
