@@ -72,6 +72,9 @@ pub(crate) struct ServerArguments {
     /// For the container image: Strimzi's Cluster Operator runs this node.
     #[arg(long, hide = true)]
     strimzi: bool,
+    /// For `klamm dev --ephemeral`, which gives its process id: end with it, and make no syncs in its directory.
+    #[arg(long, hide = true, value_name = "PID")]
+    ephemeral_of: Option<u32>,
     #[command(flatten)]
     agent: AgentPorts,
 }
@@ -153,6 +156,9 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     }
     crate::allocator::set_up(limit_bytes);
     raise_file_limit();
+    if let (Some(dev), Some(properties)) = (arguments.ephemeral_of, &arguments.properties) {
+        crate::dev::join_ephemeral(dev, &config, properties)?;
+    }
     // Start one worker thread per core, plus spare ones. A write to a stalled disk blocks its thread, and the spare
     // threads keep the node running meanwhile (promise DISK in `docs/reference/promises.md`).
     let threads = std::thread::available_parallelism().map_or(1, usize::from) + *REACTOR_WRITES;

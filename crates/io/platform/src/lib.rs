@@ -11,6 +11,7 @@ mod linux;
 mod loopback;
 #[cfg(target_os = "linux")]
 mod memory_limit;
+mod parent;
 pub mod portable;
 #[cfg(test)]
 #[cfg(target_os = "linux")]
@@ -22,5 +23,6 @@ pub use hangup::is_hangup_ignored;
 #[cfg(target_os = "linux")]
 pub use linux::*;
 pub use loopback::bind_loopback;
+pub use parent::end_with_parent;
 #[cfg(not(target_os = "linux"))]
 pub use portable::*;

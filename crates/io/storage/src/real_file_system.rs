@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::fs::FlockOperation;
@@ -21,6 +22,23 @@ const MAX_SLICES: usize = 1024;
 /// The operating system's file system, as opposed to a simulated one.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RealFileSystem;
+
+static SKIPS_SYNCS: AtomicBool = AtomicBool::new(false);
+
+impl RealFileSystem {
+    /// From now on, nothing that this process writes is safe from a power cut. Only for data that is never read after one.
+    pub fn skip_syncs_in_this_process() {
+        SKIPS_SYNCS.store(true, Ordering::Relaxed);
+    }
+}
+
+fn unless_skipped(sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    if SKIPS_SYNCS.load(Ordering::Relaxed) {
+        Ok(())
+    } else {
+        sync()
+    }
+}
 
 #[derive(Debug)]
 struct RealFile(fs::File);
@@ -65,11 +83,11 @@ impl File for RealFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data().map_err(lost_by_sync)
+        unless_skipped(|| self.0.sync_data().map_err(lost_by_sync))
     }
 
     fn write_out(&self, range: Range<u64>, wait: bool) -> io::Result<()> {
-        platform::write_out(&self.0, range, wait)
+        unless_skipped(|| platform::write_out(&self.0, range, wait))
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
@@ -207,7 +225,7 @@ impl FileSystem for RealFileSystem {
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        fs::File::open(path)?.sync_all().map_err(lost_by_sync)
+        unless_skipped(|| fs::File::open(path)?.sync_all().map_err(lost_by_sync))
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {

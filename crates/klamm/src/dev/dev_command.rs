@@ -17,7 +17,7 @@ use terminal::stop_signal::StopSignal;
 
 use super::dev_registry::{self, DevRegistry, RegistryArguments};
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
-use super::{dev_bucket, dev_console, secure_clients};
+use super::{dev_bucket, dev_console, ephemeral, secure_clients};
 use crate::server::DEBUG_BUILD;
 use crate::settings::{Settings, SettingsSource};
 
@@ -38,7 +38,7 @@ pub(crate) struct DevArguments {
     /// Directory for the data; it is created if missing.
     #[arg(long, value_name = "DIR", default_value = "klamm-data")]
     data: PathBuf,
-    /// Keep the data in a temporary directory, and delete it when the cluster stops.
+    /// Keep the data in a temporary directory, never sync it, and delete it when the cluster stops.
     #[arg(long)]
     ephemeral: bool,
     /// Use TLS, SCRAM and ACLs on all listeners. Certificates and passwords are generated in DIR/security.
@@ -88,7 +88,7 @@ pub(crate) fn run(arguments: DevArguments) -> ExitCode {
 fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     let began = Instant::now();
     let data = if arguments.ephemeral {
-        std::env::temp_dir().join(format!("klamm-dev-{}", std::process::id()))
+        ephemeral::new_directory()
     } else {
         arguments.data.clone()
     };
@@ -120,6 +120,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         stop.watch_standard_input()?;
     }
     let has_other_port = note_other_port(arguments, &layout, &data);
+    let as_ephemeral = format!("--ephemeral-of={}", std::process::id());
     let mut cluster = LocalCluster::start(
         &data,
         arguments.ephemeral,
@@ -128,6 +129,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         NodeOptions {
             security: security.as_ref().map(LocalSecurity::node_properties),
             own_overrides: registry.iter().flat_map(DevRegistry::overrides).collect(),
+            arguments: Vec::from_iter(arguments.ephemeral.then_some(as_ephemeral)),
             ..NodeOptions::default()
         },
     )?;
@@ -137,7 +139,10 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     }
     ready?;
     overrides.extend(registry.iter().flat_map(DevRegistry::overrides).take(1));
-    warn_of_settings(&data, &overrides);
+    let settings = first_settings(&data, &overrides);
+    for warning in &settings.warnings {
+        note(&format!("warning: {warning}"));
+    }
     if is_blank {
         dev_bucket::note_restore(&cluster);
     }
@@ -168,7 +173,9 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     if !arguments.quiet {
         note("stopping …");
     }
-    cluster.stop()
+    // Without a clean stop, dropping the cluster kills its nodes.
+    let is_disposable = arguments.ephemeral && settings.config.is_ok_and(|it| ephemeral::keeps_nothing(&it, &data));
+    if is_disposable { Ok(()) } else { cluster.stop() }
 }
 
 /// The property that divides the memory among the nodes. `None` if a variable sets their limit.
@@ -200,8 +207,8 @@ fn security(
         .transpose()
 }
 
-/// Prints what the first node has logged about its settings. The other nodes differ only in ids, ports and directories.
-fn warn_of_settings(data: &Path, overrides: &[String]) {
+/// The settings of the first node. The other nodes differ only in ids, ports and directories.
+fn first_settings(data: &Path, overrides: &[String]) -> Settings {
     let file = data.join("node1.properties");
     let source = SettingsSource {
         file: Some(&file),
@@ -210,9 +217,7 @@ fn warn_of_settings(data: &Path, overrides: &[String]) {
     };
     // The nodes don't inherit a bucket.
     let variables = std::env::vars().filter(|(name, _)| !name.contains("KLAMM_BUCKET_"));
-    for warning in Settings::read(&source, variables).warnings {
-        note(&format!("warning: {warning}"));
-    }
+    Settings::read(&source, variables)
 }
 
 /// Prints a note if the first broker's port isn't the requested or default one. Clients that are configured with that

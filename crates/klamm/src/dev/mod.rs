@@ -4,7 +4,9 @@ mod dev_bucket;
 mod dev_command;
 mod dev_console;
 mod dev_registry;
+mod ephemeral;
 mod secure_clients;
 mod supervisor;
 
 pub(crate) use dev_command::{DevArguments, run};
+pub(crate) use ephemeral::join_ephemeral;

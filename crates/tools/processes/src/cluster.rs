@@ -97,7 +97,7 @@ impl LocalCluster {
     }
 
     /// The last lines of a node's log, for an error. It names the file only if the file outlives the cluster.
-    fn quote_log(&self, id: usize) -> String {
+    pub fn quote_log(&self, id: usize) -> String {
         let path = self.log_file(id);
         let bytes = fs::read(&path).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
@@ -137,10 +137,12 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Sends SIGTERM to all nodes and waits until they have exited.
+    /// Sends SIGTERM to all nodes, resumes the paused ones, and waits until they have exited.
     pub fn stop(&mut self) -> anyhow::Result<()> {
         for node in self.nodes.iter().filter(|node| node.is_started()) {
             node.signal(Signal::TERM)?;
+            // The node may have exited already.
+            let _ = node.signal(Signal::CONT);
         }
         let deadline = Instant::now() + STOP_WITHIN;
         for node in &mut self.nodes {
@@ -157,6 +159,10 @@ impl LocalCluster {
 
 impl Drop for LocalCluster {
     fn drop(&mut self) {
+        // All nodes get the signal first, so that none begins a failover.
+        for node in &self.nodes {
+            let _ = node.signal(Signal::KILL);
+        }
         self.nodes.clear();
         if self.ephemeral {
             let _ = fs::remove_dir_all(&self.data);

@@ -46,6 +46,8 @@ pub struct NodeOptions {
     pub security: Option<PathBuf>,
     /// One more `key=value` for each node, by id from 1. It may be empty.
     pub own_overrides: Vec<String>,
+    /// Further arguments for `klamm server`.
+    pub arguments: Vec<String>,
     /// Records the mounts, processes and networks that are created for these nodes. If this process crashes, a later
     /// run uses the record to remove them.
     pub trail: Trail,
@@ -59,6 +61,7 @@ pub struct NodeProcess {
     properties: PathBuf,
     log: PathBuf,
     overrides: Vec<String>,
+    arguments: Vec<String>,
     directories: Directories,
     log_dirs: Vec<PathBuf>,
     disks: Option<NodeDisks>,
@@ -131,6 +134,7 @@ impl NodeProcess {
                 .chain(options.own_overrides.get(id - 1))
                 .cloned()
                 .collect(),
+            arguments: options.arguments.clone(),
             directories,
             log_dirs,
             disks,
@@ -170,7 +174,7 @@ impl NodeProcess {
             }
             None => Command::new(binary),
         };
-        command.arg("server").arg(&self.properties);
+        command.arg("server").arg(&self.properties).args(&self.arguments);
         for assignment in &self.overrides {
             command.arg("--override").arg(assignment);
         }

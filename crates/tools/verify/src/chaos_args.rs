@@ -106,6 +106,7 @@ impl ChaosArgs {
             other_binary: self.other_binary.clone(),
             security: security.map(LocalSecurity::node_properties),
             own_overrides: Vec::new(),
+            arguments: Vec::new(),
             trail,
         }
     }
