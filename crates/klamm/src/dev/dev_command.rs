@@ -16,8 +16,9 @@ use terminal::output::{note, report_error};
 use terminal::stop_signal::StopSignal;
 
 use super::dev_registry::{self, DevRegistry, RegistryArguments};
+use super::operations::{Operations, PausedNodes};
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
-use super::{dev_bucket, dev_console, ephemeral, secure_clients};
+use super::{control, dev_bucket, dev_console, ephemeral, secure_clients};
 use crate::server::DEBUG_BUILD;
 use crate::settings::{Settings, SettingsSource};
 
@@ -73,9 +74,14 @@ pub(crate) struct DevArguments {
     /// Stop when standard input closes, so that a killed test suite leaves no nodes running.
     #[arg(long)]
     stop_with_stdin: bool,
+    /// Read commands such as `kill 2` from standard input, for a test suite. Implies --quiet and --stop-with-stdin.
+    #[arg(long)]
+    control: bool,
 }
 
-pub(crate) fn run(arguments: DevArguments) -> ExitCode {
+pub(crate) fn run(mut arguments: DevArguments) -> ExitCode {
+    arguments.quiet |= arguments.control;
+    arguments.stop_with_stdin |= arguments.control;
     match start(&arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -116,7 +122,8 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     admin::advice::refer_to(&connection);
     // The signal handler must exist before the nodes start. Otherwise an early Ctrl-C could leave nodes running.
     let stop = StopSignal::listen()?;
-    if arguments.stop_with_stdin {
+    let input = arguments.control.then(|| control::listen(stop.clone())).transpose()?;
+    if arguments.stop_with_stdin && input.is_none() {
         stop.watch_standard_input()?;
     }
     let has_other_port = note_other_port(arguments, &layout, &data);
@@ -135,7 +142,9 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     )?;
     let ready = cluster.wait_until_ready(commands::is_ready, || stop.requested());
     if ready.is_err() && arguments.stop_with_stdin && stop.is_hangup() {
-        bail!("standard input was closed during the start: with --stop-with-stdin, give a pipe that stays open");
+        bail!(
+            "standard input was closed during the start: with --stop-with-stdin or --control, give a pipe that stays open"
+        );
     }
     ready?;
     overrides.extend(registry.iter().flat_map(DevRegistry::overrides).take(1));
@@ -155,7 +164,10 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     let is_old = registry.is_some() && has_run && dev_registry::needs_upgrade(&connection)?;
     // If another cluster has the brokers' usual port, its clients must not find this cluster's registry.
     let wants_usual_port = !(arguments.quiet || arguments.free_ports || is_old || has_other_port);
-    let registry = registry.map(|it| it.start(wants_usual_port)).transpose()?;
+    let paused = PausedNodes::default();
+    let registry = registry
+        .map(|it| it.start(wants_usual_port, paused.clone()))
+        .transpose()?;
     announce(
         arguments,
         &cluster,
@@ -165,10 +177,20 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         &data,
         began.elapsed(),
     )?;
-    let mut supervisor = Supervisor::new(connection)?;
+    let mut operations = Operations {
+        cluster: &mut cluster,
+        supervisor: Supervisor::new(connection.clone())?,
+        connection,
+        paused,
+        stop: &stop,
+    };
     while !stop.requested() {
-        supervisor.check(&mut cluster)?;
-        stop.wait(CHECK_INTERVAL);
+        operations.supervisor.check(operations.cluster)?;
+        match input.as_ref().map(|input| input.recv_timeout(CHECK_INTERVAL)) {
+            Some(Ok(command)) => control::answer(&command, &mut operations),
+            Some(Err(_)) => {}
+            None => stop.wait(CHECK_INTERVAL),
+        }
     }
     if !arguments.quiet {
         note("stopping …");
@@ -243,7 +265,7 @@ fn announce(
     registry: Option<&str>,
     data: &Path,
     took: Duration,
-) -> io::Result<()> {
+) -> anyhow::Result<()> {
     let layout = cluster.layout();
     let pids: Vec<String> = cluster
         .nodes()
@@ -268,7 +290,10 @@ fn announce(
         if let Some(url) = registry {
             writeln!(out, "schema.registry.url={url}")?;
         }
-        return out.flush();
+        if arguments.control {
+            control::greet(&mut out, &bootstrap, security)?;
+        }
+        return Ok(out.flush()?);
     }
     let kept = if arguments.ephemeral { "not kept" } else { "kept" };
     let first = &servers[0];
@@ -321,5 +346,5 @@ fn announce(
         writeln!(out, "Note: {DEBUG_BUILD}.")?;
     }
     writeln!(out, "Ctrl-C stops the cluster.")?;
-    out.flush()
+    Ok(out.flush()?)
 }

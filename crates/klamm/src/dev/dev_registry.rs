@@ -17,6 +17,8 @@ use processes::Layout;
 use terminal::output::note;
 use tokio::net::{TcpListener, TcpStream};
 
+use super::operations::PausedNodes;
+
 const USUAL_PORT: u16 = 8081;
 const LISTENER_KEY: &str = "klamm.schema.registry.listener";
 /// After an override of one of these keys, only the user knows the registry's address, or whether it needs TLS.
@@ -83,7 +85,7 @@ impl DevRegistry {
     }
 
     /// Relays connections until the process ends. Returns the URL.
-    pub(super) fn start(self, wants_usual_port: bool) -> Result<String> {
+    pub(super) fn start(self, wants_usual_port: bool, paused: PausedNodes) -> Result<String> {
         let listener = match self.port {
             Some(port) => bind(port)?,
             None if wants_usual_port => bind_preferred(USUAL_PORT)?,
@@ -96,7 +98,7 @@ impl DevRegistry {
         let listener = runtime.block_on(async { TcpListener::from_std(listener) })?;
         thread::Builder::new()
             .name("registry-relay".to_owned())
-            .spawn(move || runtime.block_on(accept(listener, self.nodes)))?;
+            .spawn(move || runtime.block_on(accept(listener, self.nodes, paused)))?;
         Ok(url)
     }
 }
@@ -131,10 +133,13 @@ fn bind_preferred(port: u16) -> Result<net::TcpListener> {
 }
 
 /// The nodes limit the number of connections, and close idle ones.
-async fn accept(listener: TcpListener, nodes: Vec<SocketAddr>) {
+async fn accept(listener: TcpListener, nodes: Vec<SocketAddr>, paused: PausedNodes) {
     loop {
         match listener.accept().await {
-            Ok((client, _)) => drop(tokio::spawn(relay(client, nodes.clone()))),
+            Ok((client, _)) => {
+                let awake = (1..).zip(&nodes).filter(|(id, _)| !paused.lock().contains(id));
+                tokio::spawn(relay(client, awake.map(|(_, node)| *node).collect()));
+            }
             Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
         }
     }

@@ -1,10 +1,12 @@
 //! `klamm dev`: runs a cluster of real processes on this machine, for development and tests.
 
+mod control;
 mod dev_bucket;
 mod dev_command;
 mod dev_console;
 mod dev_registry;
 mod ephemeral;
+mod operations;
 mod secure_clients;
 mod supervisor;
 

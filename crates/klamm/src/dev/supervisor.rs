@@ -44,9 +44,15 @@ impl Supervisor {
         })
     }
 
-    /// Restarts each exited node once its failover has ended, and reports when the node is ready again. Fails if no
-    /// node is running any more.
+    /// Leaves a node to the test, which kills or pauses it on purpose.
+    pub(super) fn forget(&mut self, id: i32) {
+        self.outages.remove(&id);
+    }
+
+    /// Restarts each exited node once its failover has ended, and reports when the node is ready again. Fails if the
+    /// last node has failed to start.
     pub(super) fn check(&mut self, cluster: &mut LocalCluster) -> Result<()> {
+        let was_running = !running_servers(cluster).is_empty();
         self.note_exits(cluster)?;
         for (id, outage) in self.outages.clone() {
             match outage {
@@ -67,7 +73,7 @@ impl Supervisor {
             }
         }
         ensure!(
-            !running_servers(cluster).is_empty(),
+            !was_running || !running_servers(cluster).is_empty(),
             "no node is running: all of them failed to start"
         );
         Ok(())

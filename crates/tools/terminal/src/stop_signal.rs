@@ -76,13 +76,18 @@ impl StopSignal {
         let _ = self.number.set(number);
     }
 
+    /// Reports the end of standard input, for a caller that reads it.
+    pub fn hang_up(&self) {
+        self.request(SIGHUP);
+    }
+
     /// Treats the end of standard input as a stop signal.
     pub fn watch_standard_input(&self) -> std::io::Result<()> {
         let shared = self.clone();
         let watch = move || {
             // A read error counts as the end of standard input, too.
             let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-            shared.request(SIGHUP);
+            shared.hang_up();
         };
         std::thread::Builder::new()
             .name("stdin".to_owned())

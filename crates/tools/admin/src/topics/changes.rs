@@ -5,10 +5,10 @@ use wire::messages::create_partitions_request::CreatePartitionsTopic;
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::delete_topics_request::DeleteTopicState;
 use wire::messages::delete_topics_response::DeletableTopicResult;
-use wire::messages::{CreatePartitionsRequest, DeleteTopicsRequest};
+use wire::messages::{CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest};
 
 use super::description::describe_one;
-use crate::connection::Cluster;
+use crate::connection::{Cluster, Connection};
 use crate::error_advice::accepted;
 use crate::message_fields::{str_bytes, topic_name};
 
@@ -33,6 +33,18 @@ pub fn creatable_topic<'a>(
         .with_num_partitions(partitions.unwrap_or(-1))
         .with_replication_factor(replication_factor.unwrap_or(-1))
         .with_configs(configs.collect())
+}
+
+/// Creates a topic with the cluster's default replication factor and configuration.
+pub async fn create_topic(connection: &Connection, name: &str, partitions: i32) -> Result<()> {
+    let request = CreateTopicsRequest::default()
+        .with_topics(vec![creatable_topic(name, Some(partitions), None, [])])
+        .with_timeout_ms(connection.timeout_ms());
+    let what = format!("creating topic {name}");
+    for result in connection.call(&request).await?.topics {
+        accepted(&what, result.error_code, result.error_message.as_deref())?;
+    }
+    Ok(())
 }
 
 /// Adds partitions until the topic has `count`, or only validates that. It is no error if the topic has this many

@@ -15,7 +15,7 @@ mod record_deletion;
 mod recovery_plan;
 mod undeletion;
 
-pub use changes::{add_partitions, creatable_topic, delete_topics};
+pub use changes::{add_partitions, creatable_topic, create_topic, delete_topics};
 pub use configs::{MIN_ISR, effective_configs, min_isr_of};
 pub use deletion::{Deletion, check_room};
 pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics, topics_in};

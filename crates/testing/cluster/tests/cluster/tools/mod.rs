@@ -7,6 +7,7 @@ mod careful_commands;
 mod console_changes;
 mod console_messages;
 mod dev;
+mod dev_control;
 mod events;
 mod first_day;
 mod first_mistakes;
