@@ -1,10 +1,25 @@
-<!-- `cargo xtask package jar` sets the version and adds the binaries as resources. -->
+<!-- `cargo xtask package jar` sets the version and the URLs, and adds the binaries as resources. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>klamm</groupId>
   <artifactId>klamm-junit</artifactId>
   <version>0.0.0</version>
+  <name>Klamm for JUnit</name>
   <description>A Kafka-compatible cluster for JUnit 5 tests, without Docker</description>
+  <url>@URL@</url>
+  <scm><url>@URL@</url><connection>scm:git:@URL@.git</connection></scm>
+  <licenses>
+    <license>
+      <name>Apache-2.0</name>
+      <url>https://www.apache.org/licenses/LICENSE-2.0.txt</url>
+    </license>
+  </licenses>
+  <developers>
+    <developer>
+      <name>The Klamm project</name>
+      <url>@URL@</url>
+    </developer>
+  </developers>
   <properties>
     <maven.compiler.release>11</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
@@ -27,10 +42,23 @@
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
         <version>3.13.0</version>
+        <configuration>
+          <compilerArgs><arg>-Xlint:all,-options</arg><arg>-Werror</arg></compilerArgs>
+        </configuration>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
         <version>3.4.2</version>
+      </plugin>
+      <plugin>
+        <artifactId>maven-source-plugin</artifactId>
+        <version>3.3.1</version>
+        <configuration><excludeResources>true</excludeResources></configuration>
+      </plugin>
+      <plugin>
+        <artifactId>maven-javadoc-plugin</artifactId>
+        <version>3.11.2</version>
+        <configuration><doclint>all,-missing</doclint><detectJavaApiLink>false</detectJavaApiLink></configuration>
       </plugin>
     </plugins>
   </build>

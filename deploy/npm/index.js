@@ -1,73 +1,82 @@
 // Runs `klamm dev` for a test suite. index.d.ts documents the interface.
-'use strict';
+const { readFileSync } = require('node:fs');
+const { binary } = require('./binary.js');
+const { DevProcess } = require('./dev-process.js');
 
-const { spawn } = require('node:child_process');
-const { join } = require('node:path');
-// Test frameworks may replace the global timers with fake ones.
-const { clearTimeout, setTimeout } = require('node:timers');
-
-const binary = join(__dirname, 'bin', 'klamm');
+const CLIENT_PREFIX = 'librdkafka.';
 
 class Cluster {
-  #child;
-  #closed;
-  #timeoutMs;
-  #errors = '';
+  #dev;
 
-  static async start({ nodes = 3, config = {}, timeoutMs = 60_000, schemaRegistry = true } = {}) {
-    const overrides = Object.entries(config).map(([key, value]) => `--override=${key}=${value}`);
-    const cluster = new Cluster();
-    cluster.#timeoutMs = timeoutMs;
-    const [registry, lastKey] = schemaRegistry ? ['--schema-registry-port=0', 'schema.registry.url'] : ['--no-schema-registry', 'metrics'];
-    await cluster.#run([`--nodes=${nodes}`, registry, ...overrides], lastKey);
+  /** @param {InstanceType<typeof DevProcess>} dev @param {Record<string, string>} greeting */
+  constructor(dev, greeting) {
+    this.#dev = dev;
+    this.bootstrapServers = greeting['bootstrap.servers'];
+    this.brokers = this.bootstrapServers.split(',');
+    this.metricsUrl = greeting.metrics;
+    this.schemaRegistryUrl = greeting['schema.registry.url'] ?? '';
+    const settings = Object.entries(greeting).filter(([key]) => key.startsWith(CLIENT_PREFIX));
+    const config = Object.fromEntries(settings.map(([key, value]) => [key.slice(CLIENT_PREFIX.length), value]));
+    this.clientConfig = config;
+    const security = 'sasl.mechanism' in config && {
+      ssl: { ca: readFileSync(config['ssl.ca.location'], 'utf8') },
+      sasl: { mechanism: config['sasl.mechanism'].toLowerCase(), username: config['sasl.username'], password: config['sasl.password'] },
+    };
+    this.kafkaJsConfig = { brokers: this.brokers, ...security };
+  }
+
+  /** @param {import('./index.js').ClusterOptions} options */
+  static async start({ nodes = 3, config = {}, timeoutMs = 60_000, schemaRegistry = true, topics = {}, secure = false } = {}) {
+    const options = Object.entries(config).map(([key, value]) => `--override=${key}=${value}`);
+    options.push(`--nodes=${nodes}`, schemaRegistry ? '--schema-registry-port=0' : '--no-schema-registry');
+    if (secure) options.push('--secure');
+    const dev = new DevProcess(options, timeoutMs);
+    const cluster = new Cluster(dev, await dev.nextAnswer("the cluster didn't start"));
+    try {
+      for (const [topic, partitions] of Object.entries(topics)) await cluster.createTopic(topic, partitions);
+    } catch (error) {
+      await cluster.stop();
+      throw error;
+    }
     return cluster;
   }
 
-  async stop() {
-    if ((await this.#end()) !== 0) throw new Error(`the cluster didn't stop cleanly\n${this.#errors}`);
+  /** @param {string} topic @param {number} partitions */
+  async createTopic(topic, partitions) {
+    await this.#dev.ask(`create ${topic} ${partitions}`);
+  }
+
+  /** @param {string} topic @param {number} partition */
+  async leader(topic, partition) {
+    return Number((await this.#dev.ask(`leader ${topic} ${partition}`)).leader);
+  }
+
+  /** @param {number} node */
+  async kill(node) {
+    await this.#dev.ask(`kill ${node}`);
+  }
+
+  /** @param {number} node */
+  async restart(node) {
+    await this.#dev.ask(`restart ${node}`);
+  }
+
+  /** @param {number} node */
+  async pause(node) {
+    await this.#dev.ask(`pause ${node}`);
+  }
+
+  /** @param {number} node */
+  async resume(node) {
+    await this.#dev.ask(`resume ${node}`);
+  }
+
+  stop() {
+    return this.#dev.stop();
   }
 
   [Symbol.asyncDispose]() {
     return this.stop();
-  }
-
-  async #run(options, lastKey) {
-    const child = spawn(binary, ['dev', '--ephemeral', '--free-ports', '--quiet', '--stop-with-stdin', ...options]);
-    this.#child = child;
-    this.#closed = new Promise((resolve) => child.on('close', resolve));
-    child.on('error', (error) => (this.#errors += error.message));
-    child.stderr.setEncoding('utf8').on('data', (text) => (this.#errors += text));
-    let output = '';
-    let timer;
-    const address = (key) => output.match(new RegExp(`^${key}=(.*)\n`, 'm'))?.[1];
-    const failure = await new Promise((resolve) => {
-      timer = setTimeout(resolve, this.#timeoutMs, `the cluster didn't start within ${this.#timeoutMs} ms`);
-      this.#closed.then(() => resolve("the cluster didn't start"));
-      child.stdout.setEncoding('utf8').on('data', (text) => {
-        output += text;
-        if (address(lastKey)) resolve();
-      });
-    });
-    clearTimeout(timer);
-    if (failure) {
-      await this.#end();
-      throw new Error(`${failure}\n${this.#errors}`);
-    }
-    this.bootstrapServers = address('bootstrap.servers');
-    this.brokers = this.bootstrapServers.split(',');
-    this.metricsUrl = address('metrics');
-    this.schemaRegistryUrl = address('schema.registry.url') ?? '';
-    // A cluster that is never stopped must not keep the test process alive.
-    for (const handle of [child, ...child.stdio]) handle.unref();
-  }
-
-  async #end() {
-    this.#child.ref();
-    this.#child.stdin.destroy();
-    const timer = setTimeout(() => this.#child.kill('SIGKILL'), this.#timeoutMs);
-    const code = await this.#closed;
-    clearTimeout(timer);
-    return code;
   }
 }
 

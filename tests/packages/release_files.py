@@ -49,6 +49,14 @@ class ReleaseTest(unittest.TestCase):
                 if "package.json" in files:
                     self.assertEqual("*-{os[0]}-{cpu[0]}.tgz".format(**json.loads(files["package.json"])), pattern)
 
+    def test_the_package_for_npmjs_depends_on_each_binary(self) -> None:
+        main = json.loads(members("npmjs-klamm-[0-9]*")["package.json"])
+        self.assertEqual(len(main["optionalDependencies"]), len(list(FILES.glob("*.tar.gz"))))
+        for name, version in main["optionalDependencies"].items():
+            files = members(f"npmjs-{name}-{version}.tgz")
+            self.assertEqual("klamm-{os[0]}-{cpu[0]}".format(**json.loads(files["package.json"])), name)
+            self.assertTrue(files["klamm"] == members(f"klamm-npm-*{name.removeprefix('klamm')}.tgz")["klamm"], name)
+
     def test_the_notices_cover_more_than_crates(self) -> None:
         notices = NOTICES.read_text()
         holders = ["Tokio Contributors", "Magnus Edenhill", "Mark Adler", "Meta Platforms", "Amazon.com", "Lucide Contributors"]

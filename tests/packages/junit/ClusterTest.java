@@ -1,4 +1,5 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -45,6 +46,31 @@ class ClusterTest {
     void theErrorNamesAWrongOption() {
         var error = assertThrows(IllegalStateException.class, new KlammCluster().withNodes(0)::start);
         assertTrue(error.getMessage().contains("--nodes"), error.getMessage());
+    }
+
+    @Test
+    void aSecureClusterTakesARecordAfterEachFault() throws Exception {
+        try (var cluster = new KlammCluster().withSecure(true).withTopic("orders", 1).start()) {
+            int leader = cluster.leader("orders", 0);
+            cluster.pause(leader);
+            assertNotEquals(leader, cluster.leader("orders", 0));
+            cluster.resume(leader);
+            cluster.kill(leader);
+            cluster.restart(leader);
+            assertEquals("SASL_SSL", cluster.getClientConfig().get("security.protocol"));
+            try (var producer = new KafkaProducer<>(cluster.getClientConfig(), new StringSerializer(), new StringSerializer())) {
+                producer.send(new ProducerRecord<>("orders", "hello")).get();
+            }
+        }
+    }
+
+    @Test
+    void errorsGiveTheirReason() {
+        assertEquals("there is no node 4", assertThrows(IllegalStateException.class, () -> CLUSTER.kill(4)).getMessage());
+        assertThrows(IllegalArgumentException.class, () -> CLUSTER.createTopic("a 1\nkill", 1));
+        assertThrows(IllegalStateException.class, new KlammCluster().withNodes(1).withTopic("a/b", 1)::start);
+        var error = assertThrows(IllegalStateException.class, new KlammCluster().withNodes(1).withConfig("num.partitions", "many")::start);
+        assertTrue(error.getMessage().matches("(?s).*its log.*num.partitions.*"), error.getMessage());
     }
 
     @Nested

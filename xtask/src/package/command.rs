@@ -29,27 +29,36 @@ pub(crate) enum Kind {
     Helm,
     /// Python wheel; needs python3 with pip
     Wheel,
-    /// npm package
+    /// npm package that installs from its file
     Npm,
+    /// The packages for an npm registry: `klamm`, and one with each binary
+    Npmjs,
     /// JUnit 5 extension; needs a JDK and Maven
     Jar,
+    /// The jar with its POM, sources and Javadoc, for a Maven repository
+    Maven,
 }
 
-/// Builds the given kinds, or all that need no Docker, and prints the size and the path of each file.
+/// Builds the given kinds, or all that need no Docker and aren't for a registry, and prints the size and the path of each file.
 pub(crate) fn package(root: &Path, kinds: &[Kind], out: Option<PathBuf>) -> Result<()> {
     let mut kinds = kinds.to_vec();
     if kinds.is_empty() {
-        kinds.extend(Kind::value_variants().iter().filter(|kind| **kind != Kind::Image));
+        kinds.extend(
+            Kind::value_variants()
+                .iter()
+                .filter(|kind| !matches!(kind, Kind::Image | Kind::Npmjs | Kind::Maven)),
+        );
     }
     let out = &create_output(&out.unwrap_or_else(|| root.join("dist")))?;
     let needs_binary = kinds.iter().any(|kind| *kind != Kind::Helm);
-    let prepare = || Contents::prepare(root, out, &[klamm_binary(root, Profile::Static)?]);
+    let prepare = || Contents::prepare(root, out, &[klamm_binary(root, Profile::Static)?], None);
     let contents = needs_binary.then(prepare).transpose()?;
     let packer = Packer {
         root,
         out,
         contents: contents.as_ref(),
         image: None,
+        maven_group: libraries::MAVEN_GROUP,
     };
     ensure!(!packer.pack(&kinds)?.is_empty(), "these packages exist only for Linux");
     Ok(())
@@ -79,6 +88,7 @@ pub(super) struct Packer<'a> {
     pub(super) contents: Option<&'a Contents>,
     /// The chart's default image.
     pub(super) image: Option<&'a str>,
+    pub(super) maven_group: &'a str,
 }
 
 impl Packer<'_> {
@@ -100,6 +110,11 @@ impl Packer<'_> {
         let build = match kind {
             Kind::Helm => return Ok(vec![self.staged(|stage| servers::helm(stage, self.image))?]),
             Kind::Jar => return Ok(vec![self.staged(|stage| libraries::jar(stage, contents()?))?]),
+            Kind::Maven => {
+                return Ok(vec![
+                    self.staged(|stage| libraries::maven(stage, contents()?, self.maven_group))?,
+                ]);
+            }
             Kind::Symbols => {
                 let files = contents()?.binaries.iter().flat_map(|binary| &binary.symbols);
                 return files.map(|file| self.deliver(file)).collect();
@@ -109,6 +124,7 @@ impl Packer<'_> {
             Kind::Image => servers::image,
             Kind::Wheel => libraries::wheel,
             Kind::Npm => libraries::npm,
+            Kind::Npmjs => libraries::npmjs_binary,
         };
         let (contents, needs_linux) = (contents()?, matches!(kind, Kind::Deb | Kind::Image));
         contents
@@ -116,6 +132,7 @@ impl Packer<'_> {
             .iter()
             .filter(|binary| binary.platform.is_linux() || !needs_linux)
             .map(|binary| self.staged(|stage| build(stage, contents, binary)))
+            .chain((kind == Kind::Npmjs).then(|| self.staged(|stage| libraries::npmjs_main(stage, contents))))
             .collect()
     }
 

@@ -16,10 +16,12 @@ pub(super) struct Contents {
     pub(super) binaries: Vec<Binary>,
     pub(super) crates: Vec<Crate>,
     pub(super) notices: String,
+    /// The address of the repository, for the manifests.
+    pub(super) url: Option<String>,
 }
 
 impl Contents {
-    pub(super) fn prepare(root: &Path, out: &Path, programs: &[PathBuf]) -> Result<Self> {
+    pub(super) fn prepare(root: &Path, out: &Path, programs: &[PathBuf], url: Option<String>) -> Result<Self> {
         let (mut binaries, mut platforms) = (Vec::new(), Vec::new());
         for program in programs {
             let binary = Binary::prepare(Stage::new(root, out)?, program)?;
@@ -37,6 +39,7 @@ impl Contents {
             binaries,
             crates,
             notices,
+            url,
         })
     }
 

@@ -1,12 +1,17 @@
 //! The packages for test suites in Python, Node and Java. Each contains the binary and a class that runs `klamm dev`.
 
+use std::fs;
 use std::path::PathBuf;
+use std::sync::Mutex;
 
 use anyhow::Result;
+use serde_json::{Value, json};
 
 use super::binary::Binary;
 use super::contents::Contents;
 use super::stage::{Stage, VERSION};
+
+pub(super) const MAVEN_GROUP: &str = "klamm";
 
 pub(super) fn wheel(stage: &Stage, contents: &Contents, binary: &Binary) -> Result<PathBuf> {
     let info = format!("root/klamm-{VERSION}.dist-info");
@@ -22,6 +27,7 @@ pub(super) fn wheel(stage: &Stage, contents: &Contents, binary: &Binary) -> Resu
     };
     let tags: Vec<_> = platforms.iter().map(|name| format!("Tag: py3-none-{name}")).collect();
     stage.fill(&format!("{info}/METADATA"), &[])?;
+    stage.link(&format!("{info}/METADATA"), contents.url.as_deref())?;
     stage.replace(&format!("{info}/WHEEL"), &[("@TAGS@", &tags.join("\n"))])?;
     // Install the `wheel` tool into the staging directory. `python3 -m wheel` finds it there, because that is its
     // working directory.
@@ -33,23 +39,89 @@ pub(super) fn wheel(stage: &Stage, contents: &Contents, binary: &Binary) -> Resu
     Ok(stage.path(&format!("klamm-{VERSION}-py3-none-{}.whl", platforms.join("."))))
 }
 
+/// The code and the binary in one file, which needs no registry.
 pub(super) fn npm(stage: &Stage, contents: &Contents, binary: &Binary) -> Result<PathBuf> {
     let (os, cpu) = (binary.platform.node_os, binary.platform.node_architecture);
     stage.copy("deploy/npm", "package")?;
     stage.copy(&binary.program, "package/bin/klamm")?;
+    let changes = json!({ "os": [os], "cpu": [cpu], "bin": { "klamm": "bin/klamm" } });
+    pack_npm(
+        stage,
+        contents,
+        &changes,
+        &format!("klamm-npm-{VERSION}-{os}-{cpu}.tgz"),
+    )
+}
+
+/// The code without a binary. npm installs only the optional dependency that fits the machine.
+pub(super) fn npmjs_main(stage: &Stage, contents: &Contents) -> Result<PathBuf> {
+    stage.copy("deploy/npm", "package")?;
+    let binaries: Value = contents.binaries.iter().map(|it| (npmjs_name(it), VERSION)).collect();
+    let changes = json!({ "optionalDependencies": binaries });
+    pack_npm(stage, contents, &changes, &format!("npmjs-klamm-{VERSION}.tgz"))
+}
+
+pub(super) fn npmjs_binary(stage: &Stage, contents: &Contents, binary: &Binary) -> Result<PathBuf> {
+    let (name, platform) = (npmjs_name(binary), binary.platform);
+    stage.copy("deploy/npm/package.json", "package/package.json")?;
+    stage.copy(&binary.program, "package/bin/klamm")?;
+    // Without `preferUnplugged`, Yarn could leave the binary in a zip file.
+    let changes = json!({
+        "name": name, "os": [platform.node_os], "cpu": [platform.node_architecture], "preferUnplugged": true,
+        "main": null, "types": null, "bin": null,
+    });
+    pack_npm(stage, contents, &changes, &format!("npmjs-{name}-{VERSION}.tgz"))
+}
+
+fn npmjs_name(binary: &Binary) -> String {
+    format!(
+        "klamm-{}-{}",
+        binary.platform.node_os, binary.platform.node_architecture
+    )
+}
+
+/// `changes` has new fields for the manifest. A `null` removes its field.
+fn pack_npm(stage: &Stage, contents: &Contents, changes: &Value, file: &str) -> Result<PathBuf> {
+    let name = "package/package.json";
+    stage.fill(name, &[])?;
+    stage.link(name, contents.url.as_deref())?;
+    let mut manifest: serde_json::Map<String, Value> = serde_json::from_slice(&fs::read(stage.path(name))?)?;
+    manifest.extend(changes.as_object().cloned().unwrap_or_default());
+    manifest.retain(|_, value| !value.is_null());
+    fs::write(stage.path(name), serde_json::to_string_pretty(&manifest)?)?;
     contents.add_licenses(stage, "package")?;
-    stage.fill("package/package.json", &[("@OS@", os), ("@CPU@", cpu)])?;
-    stage.tar("package", &format!("klamm-npm-{VERSION}-{os}-{cpu}.tgz"))
+    stage.tar("package", file)
 }
 
 /// One jar has all binaries, so that a project needs the same dependency on each platform.
 pub(super) fn jar(stage: &Stage, contents: &Contents) -> Result<PathBuf> {
+    build_jars(stage, contents, MAVEN_GROUP, &[])?;
+    Ok(stage.path(&format!("target/klamm-junit-{VERSION}.jar")))
+}
+
+/// The files that Maven Central demands, in the layout of a repository. `deploy/publish.sh` signs them.
+pub(super) fn maven(stage: &Stage, contents: &Contents, group: &str) -> Result<PathBuf> {
+    build_jars(stage, contents, group, &["source:jar-no-fork", "javadoc:jar"])?;
+    let name = format!("klamm-junit-{VERSION}");
+    let stem = format!("repository/{}/klamm-junit/{VERSION}/{name}", group.replace('.', "/"));
+    stage.copy(stage.path("pom.xml"), &format!("{stem}.pom"))?;
+    for end in [".jar", "-sources.jar", "-javadoc.jar"] {
+        stage.copy(stage.path(&format!("target/{name}{end}")), &format!("{stem}{end}"))?;
+    }
+    stage.tar("repository", &format!("klamm-maven-{VERSION}.tgz"))
+}
+
+fn build_jars(stage: &Stage, contents: &Contents, group: &str, further_goals: &[&str]) -> Result<()> {
+    /// Two runs of Maven must not download the same plugin at once.
+    static MAVEN: Mutex<()> = Mutex::new(());
     stage.copy("deploy/junit", ".")?;
     for Binary { program, platform, .. } in &contents.binaries {
         stage.copy(program, &format!("src/main/resources/klamm/junit/klamm-{platform}"))?;
     }
     contents.add_licenses(stage, "src/main/resources/META-INF")?;
-    stage.fill("pom.xml", &[])?;
-    stage.run("mvn", &["--batch-mode", "--quiet", "compile", "jar:jar"])?;
-    Ok(stage.path(&format!("target/klamm-junit-{VERSION}.jar")))
+    stage.fill("pom.xml", &[("<groupId>klamm<", &format!("<groupId>{group}<"))])?;
+    stage.link("pom.xml", contents.url.as_deref())?;
+    let _turn = MAVEN.lock();
+    let arguments = [&["--batch-mode", "--quiet", "compile", "jar:jar"], further_goals].concat();
+    stage.run("mvn", &arguments).map(drop)
 }

@@ -9,6 +9,7 @@ use clap::{Args, ValueEnum as _};
 
 use super::command::{Kind, Packer, create_output, report};
 use super::contents::Contents;
+use super::libraries::MAVEN_GROUP;
 use super::notices::NOTICES;
 use super::platform::Platform;
 use super::sbom::sbom;
@@ -30,6 +31,12 @@ pub(crate) struct ReleaseOptions {
     /// Where the image will be published. It becomes the chart's default
     #[arg(long, value_name = "REGISTRY/REPOSITORY")]
     image: Option<String>,
+    /// The repository's web address, which registries show. Maven Central demands it
+    #[arg(long)]
+    url: Option<String>,
+    /// The group for a Maven repository. The separate jar keeps the default
+    #[arg(long, value_name = "GROUP", default_value = MAVEN_GROUP)]
+    maven_group: String,
     /// An empty directory for the files [default: dist/release]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -48,7 +55,7 @@ pub(crate) fn release(root: &Path, mut options: ReleaseOptions) -> Result<()> {
     if options.binaries.is_empty() {
         options.binaries.push(klamm_binary(root, Profile::Static)?);
     }
-    let contents = Contents::prepare(root, out, &options.binaries)?;
+    let contents = Contents::prepare(root, out, &options.binaries, options.url)?;
     let obstacles = obstacles(root, &contents, &notes)?;
     if !obstacles.is_empty() {
         let message = format!("not fit to publish:\n  {}", obstacles.join("\n  "));
@@ -63,6 +70,7 @@ pub(crate) fn release(root: &Path, mut options: ReleaseOptions) -> Result<()> {
         out,
         contents: Some(&contents),
         image: options.image.as_deref(),
+        maven_group: &options.maven_group,
     };
     let mut files = packer.pack(&kinds)?;
     let write = |name: &str, text: &str| -> Result<PathBuf> {

@@ -42,6 +42,19 @@ impl Stage {
         self.replace(name, &[&[("0.0.0", VERSION)], values].concat())
     }
 
+    /// Replaces `@URL@` in a copied manifest with the project's address. Without one, it removes those lines.
+    pub(super) fn link(&self, name: &str, url: Option<&str>) -> Result<()> {
+        let text = fs::read_to_string(self.path(name))?;
+        let text = match url {
+            Some(url) => text.replace("@URL@", url),
+            None => text
+                .split_inclusive('\n')
+                .filter(|line| !line.contains("@URL@"))
+                .collect(),
+        };
+        Ok(fs::write(self.path(name), text)?)
+    }
+
     /// Replaces texts in a copied file, which must have each of them.
     pub(super) fn replace(&self, name: &str, values: &[(&str, &str)]) -> Result<()> {
         let mut text = fs::read_to_string(self.path(name))?;

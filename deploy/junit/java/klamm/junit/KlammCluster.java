@@ -19,7 +19,9 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  */
 public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, BeforeEachCallback, AfterEachCallback, AutoCloseable {
     private final Map<String, Object> config = new LinkedHashMap<>();
+    private final Map<String, Integer> topics = new LinkedHashMap<>();
     private int nodes = 3;
+    private boolean isSecure;
     private boolean hasRegistry = true;
     private Duration timeout = Duration.ofSeconds(60);
     private DevProcess dev;
@@ -43,7 +45,7 @@ public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, 
         return this;
     }
 
-    /** Sets the limit for the start and for the stop. The default is 60 s. */
+    /** Sets the limit for the start, for each command and for the stop. The default is 60 s. */
     public KlammCluster withTimeout(Duration timeout) {
         this.timeout = timeout;
         return this;
@@ -53,6 +55,30 @@ public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, 
     public KlammCluster withSchemaRegistry(boolean enabled) {
         hasRegistry = enabled;
         return this;
+    }
+
+    /** Adds a topic, which is created at the start. */
+    public KlammCluster withTopic(String topic, int partitions) {
+        topics.put(topic, partitions);
+        return this;
+    }
+
+    /** With true, clients need TLS and SCRAM. {@link #getClientConfig} has the settings. The default is false. */
+    public KlammCluster withSecure(boolean enabled) {
+        isSecure = enabled;
+        return this;
+    }
+
+    /** The addresses and the security settings for Kafka's clients, as a new map that you can add to. */
+    public Map<String, Object> getClientConfig() {
+        String prefix = "java.";
+        Map<String, Object> settings = new LinkedHashMap<>();
+        running().greeting.forEach((key, value) -> {
+            if (key.startsWith(prefix)) {
+                settings.put(key.substring(prefix.length()), value);
+            }
+        });
+        return settings;
     }
 
     /** The addresses of all nodes, separated by commas. */
@@ -81,8 +107,47 @@ public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, 
         List<String> options = new ArrayList<>(List.of("--nodes=" + nodes));
         options.add(hasRegistry ? "--schema-registry-port=0" : "--no-schema-registry");
         config.forEach((key, value) -> options.add("--override=" + key + "=" + value));
-        dev = new DevProcess(options, hasRegistry ? "schema.registry.url" : "metrics", timeout);
+        if (isSecure) {
+            options.add("--secure");
+        }
+        dev = new DevProcess(options, timeout);
+        try {
+            topics.forEach(this::createTopic);
+        } catch (RuntimeException error) {
+            close();
+            throw error;
+        }
         return this;
+    }
+
+    /** Creates a topic, and waits until all running nodes know it. */
+    public void createTopic(String topic, int partitions) {
+        running().ask("create " + topic + " " + partitions);
+    }
+
+    /** The node that leads a partition. During a failover, waits for the new leader. */
+    public int leader(String topic, int partition) {
+        return Integer.parseInt(running().ask("leader " + topic + " " + partition).get("leader"));
+    }
+
+    /** Kills a node, like a crash. It stays down and keeps its data. Nodes are numbered from 1. */
+    public void kill(int node) {
+        running().ask("kill " + node);
+    }
+
+    /** Starts a node again, after killing it if it still runs. With a quorum, waits until its replicas are in sync. */
+    public void restart(int node) {
+        running().ask("restart " + node);
+    }
+
+    /** Freezes a node. Its connections stay open. */
+    public void pause(int node) {
+        running().ask("pause " + node);
+    }
+
+    /** Lets a paused node continue. With a quorum, waits until its replicas are in sync. */
+    public void resume(int node) {
+        running().ask("resume " + node);
     }
 
     /** Stops the nodes and deletes their data. Does nothing if the cluster isn't running. */
@@ -120,10 +185,14 @@ public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, 
         afterAll(context);
     }
 
-    private synchronized String address(String key) {
+    private String address(String key) {
+        return running().greeting.get(key);
+    }
+
+    private synchronized DevProcess running() {
         if (dev == null) {
             throw new IllegalStateException("the cluster isn't running: add @RegisterExtension, or call start()");
         }
-        return dev.address(key);
+        return dev;
     }
 }
