@@ -15,6 +15,7 @@ use futures::future::BoxFuture;
 use wire::ApiKey;
 use wire::protocol::Request;
 
+use super::ambient::Ambient;
 use super::bootstrap_servers::addresses;
 use super::command_config::{self, CommandConfig};
 use super::command_line::{HasTarget, Target};
@@ -52,6 +53,7 @@ pub struct Connection {
     pub(crate) bootstrap_server: Option<String>,
     pub(crate) timeout: u32,
     pub(crate) dialer: Arc<dyn Dialer>,
+    pub(crate) ambient: Option<Arc<Ambient>>,
     pub(crate) command_config: Option<CommandConfig>,
     pub(crate) on_refusal: OnRefusal,
     /// Whether `--profile` or `KLAMM_PROFILE` names a profile.
@@ -86,6 +88,7 @@ impl Connection {
             bootstrap_server: Some(bootstrap),
             timeout: u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX),
             dialer: Arc::new(TcpDialer),
+            ambient: None,
             command_config: None,
             on_refusal: OnRefusal::default(),
             has_named_profile: false,
@@ -99,6 +102,7 @@ impl Connection {
     pub fn redirected(&self, bootstrap: String, timeout: Duration) -> Self {
         Self {
             dialer: self.dialer(),
+            ambient: self.ambient.clone(),
             command_config: self.command_config.clone(),
             on_refusal: self.on_refusal,
             ..Self::to(bootstrap, timeout)

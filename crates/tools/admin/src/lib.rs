@@ -11,6 +11,7 @@
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `share_consumer`: a member of a share group.
 //! * `connection_sources`, `command_config`, `client_properties`, `text_files`: a connection's settings and their files.
+//! * `ambient`: the wall clock and the seed.
 //! * `notices`: notes and progress. `explain`, `printable`, `words`: the text of errors and findings.
 //! * `command_line`, `advice`: command lines that the user can paste, alone and in messages.
 //!
@@ -18,6 +19,7 @@
 
 pub mod acls;
 pub mod advice;
+mod ambient;
 pub mod balance;
 pub mod bootstrap_servers;
 pub mod brokers;

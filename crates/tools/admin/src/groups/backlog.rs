@@ -1,7 +1,6 @@
 //! Finds the next record that a group has to read, for its lag in time.
 
 use std::ops::Range;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
@@ -46,7 +45,7 @@ pub async fn backlog(
             && let Ok(header) = BatchHeader::parse(rest)
         {
             if !header.is_control() && header.record_count > 0 {
-                let now = u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?;
+                let now = u64::try_from(brokers.connection().now_ms()?)?;
                 let written = u64::try_from(header.base_timestamp.0);
                 return Ok(written.map_or(Backlog::Unknown, |written| Backlog::Age(now.saturating_sub(written))));
             }

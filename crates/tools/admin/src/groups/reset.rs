@@ -2,7 +2,6 @@
 //! forgets its records in flight.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Error, Result, anyhow, ensure};
 use serde::Serialize;
@@ -100,7 +99,8 @@ impl Reset {
         }
         let leaders = current_leaders(brokers).await?;
         let wanted = self.wanted(&leaders, &before)?;
-        let logs = LogOffsets::look_up(brokers, &leaders, &wanted, self.target.timestamp()?).await?;
+        let timestamp = self.target.timestamp(brokers.connection().now_ms()?);
+        let logs = LogOffsets::look_up(brokers, &leaders, &wanted, timestamp).await?;
         let mut partitions = Vec::new();
         for place in &wanted {
             let before = before.get(place).copied().flatten();
@@ -158,15 +158,12 @@ impl Reset {
 }
 
 impl ResetTarget {
-    fn timestamp(self) -> Result<Option<i64>> {
-        Ok(match self {
+    fn timestamp(self, now_ms: i64) -> Option<i64> {
+        match self {
             Self::Timestamp(timestamp) => Some(timestamp.max(0)),
-            Self::Duration(duration) => {
-                let then = SystemTime::now().duration_since(UNIX_EPOCH)?.saturating_sub(duration);
-                Some(i64::try_from(then.as_millis())?)
-            }
+            Self::Duration(age) => Some(i64::try_from(age.as_millis()).map_or(0, |age| (now_ms - age).max(0))),
             Self::Earliest | Self::Latest | Self::Offset(_) | Self::Shift(_) => None,
-        })
+        }
     }
 }
 

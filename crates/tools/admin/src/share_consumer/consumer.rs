@@ -11,7 +11,7 @@ use records::BatchError;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::{AbortHandle, JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use types::{ErrorCode, TopicId, Uuid};
+use types::{ErrorCode, TopicId};
 
 use super::acks::{Ack, AckOutcome};
 use super::acquired::ShareRecord;
@@ -101,7 +101,7 @@ impl ShareConsumer {
         // A wrong address or password ends the command at once, with the advice that all commands give.
         drop(connection.connect().await?);
         let router = Arc::new(connection.router_as(&options.client_id));
-        let id = str_bytes(&TopicId(Uuid::from_u128(rand::random())).to_string());
+        let id = str_bytes(&TopicId(connection.new_id()).to_string());
         let member = Arc::new(Member { id, options });
         let ((sender, routes), doubt) = (watch::channel(Routes::default()), Arc::new(Notify::new()));
         let mut background = JoinSet::new();
@@ -390,7 +390,7 @@ mod tests {
         let shares = |limit: i32, in_flight: i32| {
             let mut leaders: BTreeMap<i32, Leader> = (1..=3).map(|id| (id, Leader::default())).collect();
             for (id, leader) in &mut leaders {
-                leader.wanted.insert((Uuid::nil(), *id));
+                leader.wanted.insert((types::Uuid::nil(), *id));
                 leader.fetched_at = (*id == 1).then_some(now);
                 if *id == 3 && in_flight > 0 {
                     leader.session.next_call(&leader.wanted, SHORT_WAIT).unwrap();

@@ -111,7 +111,11 @@ pub async fn described_transaction(brokers: &mut Brokers, id: &str) -> Result<De
     let found = describe_transaction(brokers, id).await?;
     let (coordinator, found) =
         found.with_context(|| format!("no transactional id {id}; see `klamm transaction list`"))?;
-    Ok(DescribedTransaction::new(coordinator, &found, now_ms()?))
+    Ok(DescribedTransaction::new(
+        coordinator,
+        &found,
+        brokers.connection().now_ms()?,
+    ))
 }
 
 /// The time in ms since 1970, to compare with the times of transactions.

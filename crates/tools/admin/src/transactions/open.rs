@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Error, Result};
 use wire::messages::{DescribeTransactionsRequest, ListTransactionsRequest};
 
-use super::description::{DescribedTransaction, OPEN_STATES, now_ms};
+use super::description::{DescribedTransaction, OPEN_STATES};
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 use crate::explain::causes;
@@ -102,7 +102,7 @@ async fn ask_coordinator(brokers: &mut Brokers, coordinator: i32, open: &mut Ope
     let ids = listed.into_iter().take(DESCRIBED_MAX).map(|one| one.transactional_id);
     let request = DescribeTransactionsRequest::default().with_transactional_ids(ids.collect());
     let described = brokers.call(coordinator, &request).await?.transaction_states;
-    let now = now_ms()?;
+    let now = brokers.connection().now_ms()?;
     // A transaction may have ended, or moved to another coordinator, since it was listed.
     let still_open = described
         .iter()

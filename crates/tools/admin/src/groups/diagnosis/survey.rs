@@ -12,7 +12,6 @@ use super::subject::{Patience, Subject, SubjectPartition};
 use super::verdict::Diagnosis;
 use crate::brokers::Brokers;
 use crate::groups::{EARLIEST, LATEST, TopicPartition};
-use crate::transactions::now_ms;
 
 /// A group that is further from the last stable offset has records before it, not only transaction markers.
 const MARKERS_MAX: i64 = 16;
@@ -32,7 +31,7 @@ pub async fn diagnose(
     add_transactions(&mut questions, &subjects, patience, &mut evidence).await;
     add_quotas(&mut questions, &readers(&subjects, patience), &mut evidence).await;
     let mut activities = activities(&mut questions, &subjects).await;
-    let asked_ms = now_ms().unwrap_or_default();
+    let asked_ms = questions.brokers.connection().now_ms().unwrap_or_default();
     let mut diagnoses = BTreeMap::new();
     for subject in &subjects {
         let activity = activities.remove(&subject.group);

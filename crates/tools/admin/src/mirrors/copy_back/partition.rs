@@ -14,7 +14,6 @@ use crate::groups::TopicPartition;
 use crate::mirrors::log_reader::{BatchReader, RecordReader};
 use crate::mirrors::side::{Bounds, Side, Sides, subject};
 use crate::mirrors::{Finding, Severity};
-use crate::transactions::now_ms;
 
 /// The records of one batch, before compression. Kafka's default limit is 1 MiB.
 const BATCH_BYTES: usize = 900_000;
@@ -187,7 +186,8 @@ impl WayBack {
             count += pass.keys.len() as u64;
             let mut writer = self.writer(&mut sides.source, place, producer);
             while writes && !pass.keys.is_empty() {
-                let (mut batch, mut bytes, now) = (Vec::new(), 0, TimestampMs(now_ms()?));
+                let (mut batch, mut bytes, now) =
+                    (Vec::new(), 0, TimestampMs(sides.own.brokers.connection().now_ms()?));
                 while bytes < BATCH_BYTES
                     && let Some((key, _)) = pass.keys.pop_first()
                 {

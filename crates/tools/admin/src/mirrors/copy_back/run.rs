@@ -15,7 +15,6 @@ use crate::groups::TopicPartition;
 use crate::mirrors::side::{Sides, subject};
 use crate::mirrors::{Finding, MirrorStatus, Severity, State, TopicStatus, check_of};
 use crate::notices::Gauge;
-use crate::transactions::now_ms;
 use crate::words::thousands;
 
 /// What `copy-back` has done, or would do.
@@ -174,10 +173,11 @@ impl CopiedBack {
         let mut unchecked = Vec::new();
         for (place, way) in ways.iter().filter(|(_, way)| !way.left.is_empty()) {
             let configs = sides.source.configs(&place.0).await;
+            let now = sides.own.brokers.connection().now_ms()?;
             match configs {
                 Ok(configs) => self
                     .findings
-                    .extend(way.find_refused(sides, &Limits::of(&configs, now_ms()?)).await?),
+                    .extend(way.find_refused(sides, &Limits::of(&configs, now)).await?),
                 Err(error) => unchecked.push(Finding::unchecked(
                     subject(place),
                     format!("the source may refuse its records: {error:#}"),
