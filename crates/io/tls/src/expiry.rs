@@ -8,7 +8,7 @@ use rustls::pki_types::UnixTime;
 use crate::setup::Setup;
 use crate::trust::Purpose;
 
-/// The certificates of a keystore that are outside their dates, or expire within two weeks.
+/// The certificates of a keystore that are outside their dates, or expire soon.
 #[derive(Debug)]
 pub struct Expiry {
     /// The certificates with their dates, as a text for the operator.

@@ -15,8 +15,10 @@ use crate::TlsError;
 use crate::certificate::{Certificate, date};
 use crate::trust::{Purpose, check_host, check_usage, keys};
 
-/// A warning is reported for a certificate that expires within this time, which is two weeks.
-const WARNING_SECONDS: u64 = 14 * 24 * 60 * 60;
+/// The earliest warning of a certificate's expiry comes two weeks before it.
+const WARNING_SECONDS: i64 = 14 * 24 * 60 * 60;
+/// A short-lived certificate is only reported in its last quarter. Issuers usually renew it when a third is left.
+const WARNING_DIVISOR: i64 = 4;
 
 /// The private keys and certificate chains that this server or client presents. The default value has no keys.
 #[derive(Debug, Default)]
@@ -74,7 +76,9 @@ impl Keystore {
     /// The certificates that are outside their dates, or expire soon.
     pub(crate) fn date_problems(&self, now: UnixTime) -> Vec<String> {
         let problem = |certificate: Certificate<'_>| {
-            let is_soon = certificate.expires_at().unsigned_abs() < now.as_secs() + WARNING_SECONDS;
+            let lifetime = certificate.expires_at() - certificate.x509.validity().not_before.timestamp();
+            let notice = WARNING_SECONDS.min(lifetime / WARNING_DIVISOR);
+            let is_soon = certificate.expires_at() - notice < now.as_secs().cast_signed();
             let soon = is_soon.then(|| {
                 format!(
                     "{certificate} expires on {}",

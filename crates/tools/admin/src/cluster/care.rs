@@ -65,7 +65,7 @@ pub enum CareKind {
     InternalTopicMissing,
     /// Several brokers advertise one address.
     AddressShared,
-    /// A node's certificate has expired, or expires within 14 days.
+    /// A node's certificate has expired, or expires soon.
     CertificateExpires,
     /// A log directory has failed.
     LogDirOffline,
