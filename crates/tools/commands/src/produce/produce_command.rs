@@ -56,8 +56,8 @@ pub struct ProduceArgs {
     input: Input,
     #[command(flatten)]
     encoding: Encoding,
-    /// The partition [default: by the key's hash, as in Java's client, or random without a key. A tombstone goes to
-    /// each partition that has its key]
+    /// The partition [default: by the key's hash, as in Java's client, or random without a key. In a compacted
+    /// topic, a tombstone goes to each partition that has its key]
     #[arg(short, long, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
     /// A header for every record; may be given more than once
@@ -234,7 +234,7 @@ impl ProduceArgs {
         self.rules.check(&given)?;
         let named = self.partition.or(given.partition);
         let is_placed = named.is_some() || self.properties.iter().any(|(name, _)| name.ends_with("partitioner"));
-        let found = if is_placed {
+        let found = if is_placed || !self.rules.may_be_compacted() {
             Vec::new()
         } else {
             tombstones.partitions(&given)?

@@ -68,6 +68,11 @@ impl TopicRules {
         }
     }
 
+    /// Whether a null value may delete its key's earlier records.
+    pub(super) fn may_be_compacted(&self) -> bool {
+        self.is_compacted != Some(false)
+    }
+
     /// Lets librdkafka send the largest record that the topic takes, and no larger batch of small ones.
     pub(super) fn configure(&self, config: &mut ClientConfig) {
         if let Some(bytes) = self.bytes_max {

@@ -26,7 +26,9 @@ fn records(cluster: &Cluster, topic: &str) -> Vec<Value> {
 #[test]
 fn a_tombstone_goes_to_each_partition_with_its_key() {
     let cluster = ClusterBuilder::new(1).start().unwrap();
-    cluster.create_topic(&TopicSpec::new("t", 3, 1)).unwrap();
+    cluster
+        .create_topic(&TopicSpec::new("t", 3, 1).config("cleanup.policy", "compact"))
+        .unwrap();
     for line in [
         "-k : -X partitioner=consistent c1:v c2:v c3:v c7:v",
         "-k : -X partitioner=fnv1a c4:v c5:v c6:v",
