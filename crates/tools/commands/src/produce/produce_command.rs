@@ -3,9 +3,10 @@
 //!
 //! The exit code is 0 only when every record was acknowledged.
 
-use std::io;
+use std::path::PathBuf;
 use std::sync::Once;
 use std::time::Duration;
+use std::{fs, io};
 
 use admin::brokers::Brokers;
 use admin::connection::CLIENT_ID;
@@ -52,6 +53,9 @@ pub struct ProduceArgs {
     /// Records to write [default: the lines of standard input]
     #[arg(value_name = "RECORD")]
     records: Vec<String>,
+    /// Write this file as one record, or all of standard input for /dev/stdin; may be given more than once
+    #[arg(long = "file", value_name = "FILE", conflicts_with_all = ["records", "key_separator", "tombstone"])]
+    files: Vec<PathBuf>,
     #[command(flatten)]
     input: Input,
     #[command(flatten)]
@@ -169,7 +173,8 @@ impl ProduceArgs {
     /// Sends all records, and stops at the first one that can't be parsed.
     fn send_all(&self, producer: &ThreadedProducer<Deliveries>, tombstones: &Tombstones<'_>) -> Result<()> {
         // A pipe may stay open for days, so until it ends, its errors are printed as they come.
-        if !self.records.is_empty() {
+        let reads_lines = self.records.is_empty() && self.files.is_empty();
+        if !reads_lines {
             producer.context().hide_errors();
         }
         if let Some(record) = self.input.only_record() {
@@ -180,7 +185,7 @@ impl ProduceArgs {
                 .record(line)?
                 .map_or(Ok(()), |record| self.send(producer, tombstones, record))
         };
-        if self.records.is_empty() {
+        if reads_lines {
             let mut lines = InputLines::new(io::stdin().lock());
             let mut has_returns = false;
             while let Some((number, line)) = lines.next_line()? {
@@ -190,6 +195,10 @@ impl ProduceArgs {
             if has_returns {
                 note("standard input has carriage returns and no line feed: it was written as one record");
             }
+        }
+        for file in &self.files {
+            let content = fs::read(file).with_context(|| format!("can't read {}", file.display()))?;
+            send_line(content).with_context(|| file.display().to_string())?;
         }
         for (at, record) in self.records.iter().enumerate() {
             send_line(record.clone().into_bytes()).with_context(|| format!("record {}", at + 1))?;

@@ -99,3 +99,16 @@ fn a_dead_letter_is_sent_again_and_its_topic_is_emptied() {
     );
     assert!(send("orders").body.contains("This record has been deleted"));
 }
+
+#[test]
+fn a_file_becomes_one_record() {
+    let cluster = ClusterBuilder::new(1).start().unwrap();
+    cluster.create_topic(&TopicSpec::new("t", 1, 1)).unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, b"\xff\xfe\r\n\0\n").unwrap();
+    let path = file.path().display();
+    let error = run(&cluster, &format!("produce t --file {path} --file {path}.missing")).unwrap_err();
+    assert!(error.contains("before this error: 1"), "{error}");
+    let written = records(&cluster, "t");
+    assert_eq!((written.len(), &written[0]["valueHex"]), (1, &json!("fffe0d0a000a")));
+}
