@@ -69,7 +69,7 @@ pub struct ConsumeArgs {
         group = "start",
         conflicts_with = "group"
     )]
-    #[arg(allow_hyphen_values = true, value_parser = RecordTime::parse)]
+    #[arg(allow_hyphen_values = true, value_parser = RecordTime::parse_start)]
     since: Option<RecordTime>,
     /// Print the last N records, and stop. Within a partition the offsets decide, and between partitions the timestamps
     #[arg(long, alias = "tail", value_name = "N", group = "start", conflicts_with = "group")]
@@ -153,7 +153,10 @@ impl ConsumeArgs {
         }
         drop(cluster);
         if let Some(time) = &self.since {
-            time.check("--since", &self.connection, &places).await?;
+            // Unlike a reset, reading too much does no harm.
+            if let Err(doubt) = time.check("--since", &self.connection, &places).await {
+                note(&format!("warning: {doubt:#}"));
+            }
         }
         self.decoding.start(&self.connection).await?;
         if let Some(count) = self.last {
