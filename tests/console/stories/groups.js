@@ -72,7 +72,7 @@ export default [
       const stuck = /orders-3 has been stuck at offset 1 for at least/;
       await see(page.locator("main"), stuck, "No member reads old", "in 1 of 6 partitions");
       await see(rowOf(page, "orders-3"), "stuck");
-      assert.match(await node.run("group describe billing"), stuck);
+      assert.match(await node.run("group describe billing -o json"), stuck);
       await inspectPage(stage, page);
 
       await page.getByRole("link", { name: "Delete these offsets" }).click();

@@ -1,6 +1,7 @@
 //! `klamm group describe`.
 
 use std::collections::BTreeSet;
+use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use admin::advice::completed;
@@ -74,18 +75,26 @@ impl DescribeArgs {
             diagnosis: diagnoses.remove(&description.group),
             description,
         }));
+        let causes_of = |group: &DiagnosedGroup| causes(group.diagnosis.as_ref()?, &self.connection);
+        // A script takes every line below the header for a partition.
+        let is_piped = !io::stdout().is_terminal();
         self.output.write(&groups, |groups| {
-            let texts = groups.iter().map(|group| {
-                let causes = group.diagnosis.as_ref().map(|found| causes(found, &self.connection));
-                text(&group.description) + &causes.unwrap_or_default()
-            });
-            texts.collect::<Vec<_>>().join("\n\n")
-        })
+            let parts = groups
+                .iter()
+                .flat_map(|group| [Some(text(&group.description)), causes_of(group).filter(|_| !is_piped)]);
+            parts.flatten().collect::<Vec<_>>().join("\n\n")
+        })?;
+        for group in groups.iter().filter(|_| is_piped && !self.output.is_json()) {
+            if let Some(causes) = causes_of(group) {
+                note(&format!("\ngroup {}:\n{causes}", printable(&group.description.group)));
+            }
+        }
+        Ok(())
     }
 }
 
 /// The lines below the table. There are none for a group that keeps up.
-fn causes(diagnosis: &Diagnosis, connection: &Connection) -> String {
+fn causes(diagnosis: &Diagnosis, connection: &Connection) -> Option<String> {
     let mut lines = Vec::new();
     for cause in &diagnosis.causes {
         lines.push(format!("Why: {}\n  {}", cause.problem, completed(cause.next)));
@@ -104,11 +113,7 @@ fn causes(diagnosis: &Diagnosis, connection: &Connection) -> String {
         }
     }
     lines.extend(diagnosis.unchecked.iter().map(|what| format!("Not checked: {what}")));
-    if lines.is_empty() {
-        String::new()
-    } else {
-        format!("\n\n{}", lines.join("\n"))
-    }
+    (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
 fn text(group: &GroupDescription) -> String {
