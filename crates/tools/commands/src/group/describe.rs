@@ -68,7 +68,10 @@ impl DescribeArgs {
             }
             described.push(group);
         }
-        let subjects = described.iter().filter_map(Subject::of).collect();
+        let mut subjects = Vec::from_iter(described.iter().filter_map(Subject::of));
+        for subject in &mut subjects {
+            subject.add_uncommitted(&mut brokers).await?;
+        }
         let patience = self.stuck_after.map(Patience).unwrap_or_default();
         let mut diagnoses = diagnose(&mut brokers, BTreeSet::new(), subjects, patience).await;
         let groups = Vec::from_iter(described.into_iter().map(|description| DiagnosedGroup {

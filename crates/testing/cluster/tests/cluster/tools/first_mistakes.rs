@@ -116,6 +116,15 @@ fn produce_follows_the_rules_of_the_topic() {
 }
 
 #[test]
+fn a_stopped_group_names_the_partitions_without_a_commit() {
+    let user = User::with(&[TopicSpec::new("t", 3, 1)]);
+    user.hears("produce t -p 1 a b", 0, "");
+    user.hears("group reset-offsets g -t t:0 --to-earliest --execute", 0, "");
+    let text = "Not checked: the lag in t-1, because no offset is committed there: up to 2 more records";
+    user.hears("group describe g", 0, text);
+}
+
+#[test]
 fn records_that_are_left_out_repeated_or_taken_unread_are_named() {
     let user = User::with(&[TopicSpec::new("t", 1, 1)]);
     user.hears("produce t a b c", 0, "");

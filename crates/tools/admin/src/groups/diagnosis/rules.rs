@@ -51,6 +51,7 @@ impl<'a> Case<'a> {
         let is_unsettled = case.rebalances();
         let is_absent = case.no_members();
         case.outside_the_log();
+        case.uncommitted();
         if is_absent {
             case.rows.clear();
         }
@@ -148,6 +149,22 @@ impl<'a> Case<'a> {
             let problem =
                 format!("The offset in {name} is {offset}, but the records before {start} are deleted.{more}");
             self.add(CauseKind::RecordsDeleted, problem, &passed);
+        }
+    }
+
+    /// Without members, nothing tells whether the group will read a partition in which it has never committed.
+    fn uncommitted(&mut self) {
+        let is_empty = self.subject.is_empty();
+        let rows = self.take(|row| is_empty && row.known.committed.is_none());
+        let size = |row: &Row<'_>| row.log.map_or(0, |log| (log.end - log.start).max(0));
+        let records = rows.iter().map(size).fold(0, i64::saturating_add);
+        if records > 0 {
+            let what = format!("the lag in {}", names(rows.iter().filter(|row| size(row) > 0)));
+            let waiting = counted(records, "more record");
+            self.skip(
+                &what,
+                &format!("no offset is committed there: up to {waiting} may be waiting"),
+            );
         }
     }
 

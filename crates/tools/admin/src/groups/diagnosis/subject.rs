@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::brokers::Brokers;
+use crate::groups::offsets::{LATEST, leaders_of, offsets_at, topics_of};
 use crate::groups::{GroupDescription, GroupMember, Progress, TopicPartition};
 
 /// How long an offset may stand while records wait. The other times of a diagnosis are shares of it.
@@ -93,6 +95,28 @@ impl Subject {
             members: Some(group.members.clone()),
             partitions: partitions.collect(),
         })
+    }
+
+    /// Adds the other partitions of a stopped group's topics. No assignment names them, but records may wait there.
+    pub async fn add_uncommitted(&mut self, brokers: &mut Brokers) -> anyhow::Result<()> {
+        if !self.is_empty() || self.partitions.is_empty() {
+            return Ok(());
+        }
+        let mut leaders = leaders_of(brokers, Some(&topics_of(self.partitions.keys()))).await?;
+        leaders.retain(|place, _| !self.partitions.contains_key(place));
+        // The diagnosis names the partitions whose end is unknown.
+        let ends = offsets_at(brokers, &leaders, leaders.keys(), LATEST)
+            .await
+            .unwrap_or_default();
+        for (place, leader) in leaders {
+            let partition = SubjectPartition {
+                leader: (leader >= 0).then_some(leader),
+                end: ends.get(&place).and_then(|found| found.ok().flatten()),
+                ..SubjectPartition::default()
+            };
+            self.partitions.insert(place, partition);
+        }
+        Ok(())
     }
 
     pub(super) fn is_empty(&self) -> bool {
