@@ -9,6 +9,8 @@ use tier::restore::{Lineage, address};
 pub(super) struct OwnNode {
     /// Whether the settings name data directories, and none of them has a log.
     pub(super) is_blank: bool,
+    /// Whether the node last started with the backup off.
+    pub(super) ran_without_backup: bool,
     /// `None` if the settings describe only the bucket.
     address: Option<String>,
 }
@@ -17,9 +19,11 @@ impl OwnNode {
     pub(super) fn of(properties: &Properties) -> Self {
         let lists = ["log.dirs", "log.dir", "metadata.log.dir"].map(|key| properties.get(key));
         let directories: Vec<_> = lists.into_iter().flatten().flat_map(|list| list.split(',')).collect();
+        let config = ServerConfig::without_security(properties).ok();
         Self {
             is_blank: !directories.is_empty() && directories.iter().all(|path| has_no_log(path.trim())),
-            address: ServerConfig::without_security(properties).ok().map(|config| {
+            ran_without_backup: config.as_ref().is_some_and(crate::no_backup_file::exists),
+            address: config.map(|config| {
                 let endpoints = config.listeners.advertised.iter().map(|listener| &listener.endpoint);
                 address(endpoints.map(|it| (it.host.as_str(), it.port)))
             }),
@@ -70,6 +74,7 @@ mod tests {
             });
         let node = OwnNode {
             is_blank: false,
+            ran_without_backup: false,
             address: Some("b:1".to_owned()),
         };
         assert_eq!(node.generation_among(&[&trial, &own]), Some("own"));

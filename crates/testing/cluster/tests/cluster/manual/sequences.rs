@@ -57,11 +57,19 @@ fn back_up(reader: &mut Reader) {
         reader.configure(step);
         reader.follow(step);
     }
+    reader.run("mkdir empty");
+    let check = "klamm bucket check /etc/klamm/server.properties --override klamm.bucket.url=file://$PWD/empty";
+    assert!(reader.run(check).contains("none yet"));
     reader.roll();
     assert!(
         reader
             .follow(section(&page, "Check the result"))
             .contains("is complete")
+    );
+    assert!(
+        reader
+            .run(&format!("{check} # exits with 1"))
+            .contains("no restore point")
     );
 }
 
