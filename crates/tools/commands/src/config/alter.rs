@@ -1,7 +1,8 @@
 //! `klamm config alter`.
 
 use admin::brokers::Brokers;
-use admin::configs::{ConfigChange, ConfigOperation, ResourceType, alter_configs};
+use admin::command_line::CommandLine;
+use admin::configs::{ConfigChange, ConfigOperation, ResourceType};
 use admin::groups::{DEAD_LETTER_TOPIC, QueueSettings};
 use admin::printable::printable;
 use anyhow::{Result, bail};
@@ -12,6 +13,7 @@ use terminal::output::{Output, note};
 use terminal::pair::parse_config;
 
 use super::config_command::Subject;
+use super::loss_warning::alter_and_warn;
 
 /// `klamm config alter`.
 #[derive(Debug, Args)]
@@ -70,7 +72,12 @@ impl AlterArgs {
             altered: !self.dry_run,
         };
         let title = resource.title();
-        alter_configs(&mut brokers, &[(resource, changes)], self.dry_run).await?;
+        let command = CommandLine::new(&*self.connection, ["config", "alter"]).name(result.kind);
+        let command = match resource.name() {
+            "" => command.flag("--default"),
+            name => command.name(name),
+        };
+        alter_and_warn(&mut brokers, resource, changes, self.dry_run, command).await?;
         if let Some((_, topic)) = self.configs.iter().rfind(|(key, _)| key == DEAD_LETTER_TOPIC)
             && let Some(broker) = brokers.ids().first().copied()
         {

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use admin::advice::completed;
 use admin::brokers::Brokers;
-use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
+use admin::command_line::CommandLine;
+use admin::configs::{ConfigChange, ConfigResource, ResourceType};
 use admin::groups::ordered_groups;
 use admin::printable::printable;
 use admin::topics::add_partitions;
@@ -19,6 +20,7 @@ use terminal::pair::parse_config;
 use tokio::time::timeout;
 
 use super::replication_factor::{self, Targets};
+use crate::config::alter_and_warn;
 
 /// A coordinator that is down delays the command by at most this time.
 const GROUPS_WITHIN: Duration = Duration::from_secs(5);
@@ -156,6 +158,7 @@ impl AlterArgs {
         let delete = self.delete_configs.iter().map(ConfigChange::delete);
         let topic = ConfigResource::new(ResourceType::Topic, &self.name);
         let mut brokers = Brokers::reach(&self.connection).await?;
-        alter_configs(&mut brokers, &[(topic, set.chain(delete).collect())], self.dry_run).await
+        let command = CommandLine::new(&self.connection, ["topic", "alter"]).name(&self.name);
+        alter_and_warn(&mut brokers, topic, set.chain(delete).collect(), self.dry_run, command).await
     }
 }

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use admin::configs::{ConfigChange, ConfigEntry, ConfigResource, ResourceType, alter_configs, describe_each};
+use admin::configs::{
+    ConfigChange, ConfigEntry, ConfigResource, ResourceType, alter_configs, describe_each, inherited, loss,
+};
 use maud::{Markup, html};
 use terminal::size::plain_value;
 
@@ -15,11 +17,6 @@ use crate::ui::form::{Field, checkbox};
 use crate::ui::{self, format};
 use crate::viewer::Viewer;
 use crate::visit::Visit;
-
-const RETENTION_MS: &str = "retention.ms";
-const RETENTION_BYTES: &str = "retention.bytes";
-const CLEANUP_POLICY: &str = "cleanup.policy";
-const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 
 /// `edit-config`. Without the parameter `key`, the dialog offers all keys.
 pub(super) async fn edit(visit: &Visit, form: &Form<'_>) -> Draft {
@@ -84,7 +81,7 @@ async fn plan(
             "Enter a value. If you save now, the value is empty.".to_owned(),
         ));
     }
-    let loss = loss(entries, key, after.as_deref());
+    let loss = loss(entries, std::slice::from_ref(&change), topic.own_source());
     let effect = html! {
         (ui::facts([("Now", shown(key, entry.value.as_deref())), ("Then", shown(key, after.as_deref()))]))
         @if let Some(loss) = &loss { (warning(loss)) }
@@ -104,24 +101,11 @@ async fn send(viewer: &Viewer, changes: &[(ConfigResource, Vec<ConfigChange>); 1
     altered.map_err(|error| refused(error, format!("AlterConfigs on {}", changes[0].0.title())))
 }
 
-/// The value that applies without the topic's own. `None` if the broker doesn't tell it.
-fn inherited(entry: &ConfigEntry, own_source: &str) -> Option<String> {
-    if entry.source != own_source {
-        return entry.value.clone();
-    }
-    let next = entry.synonyms.iter().find(|synonym| synonym.source != own_source)?;
-    let value = next.value.clone()?;
-    let unit_ms = match next.key.rsplit('.').next() {
-        Some("hours") => 3_600_000,
-        Some("minutes") => 60_000,
-        _ => return Some(value),
-    };
-    Some(value.parse::<i64>().ok()?.saturating_mul(unit_ms).max(-1).to_string())
-}
-
 /// A value, and its meaning if it is a time or a size.
 fn shown(key: &str, value: Option<&str>) -> Markup {
-    let number = value.and_then(limit);
+    let number = value
+        .and_then(|value| value.parse::<i64>().ok())
+        .filter(|number| *number >= 0);
     html! {
         @if let Some(value) = value { code { (format::name(value)) } } @else { "The cluster's value" }
         @match number {
@@ -131,113 +115,5 @@ fn shown(key: &str, value: Option<&str>) -> Markup {
             }
             _ => {}
         }
-    }
-}
-
-/// A limit of retention. `None` for -1, which means no limit.
-fn limit(value: &str) -> Option<i64> {
-    value.parse().ok().filter(|limit| *limit >= 0)
-}
-
-/// Says which records are deleted if `key` gets the value `after`. That is `None` if it is unknown.
-fn loss(entries: &[ConfigEntry], key: &str, after: Option<&str>) -> Option<String> {
-    let now = |key: &str| entries.iter().find(|entry| entry.key == key)?.value.as_deref();
-    let has = |policy: Option<&str>, word: &str| policy.is_some_and(|all| all.split(',').any(|one| one.trim() == word));
-    let beyond = |key: &str, limit: i64| match key {
-        RETENTION_MS => format!("Records older than {} will be deleted.", format::duration(limit)),
-        _ => format!(
-            "The oldest records beyond {} in a partition will be deleted.",
-            format::short_bytes(limit as f64)
-        ),
-    };
-    let mut losses = Vec::new();
-    match (key, after) {
-        (RETENTION_MS | RETENTION_BYTES, _) if !has(now(CLEANUP_POLICY), "delete") => {}
-        (RETENTION_MS | RETENTION_BYTES | CLEANUP_POLICY, None) => {
-            losses.push("The broker doesn't tell the cluster's value. It may delete records.".to_owned());
-        }
-        (RETENTION_MS | RETENTION_BYTES, Some(after)) => {
-            let lower = limit(after).filter(|after| now(key).and_then(limit).is_none_or(|before| *after < before));
-            losses.extend(lower.map(|limit| beyond(key, limit)));
-        }
-        (CLEANUP_POLICY, _) => {
-            let begins = |word| has(after, word) && !has(now(key), word);
-            if begins("compact") {
-                losses.push("All but the newest record of each key will be deleted.".to_owned());
-            }
-            if begins("delete") {
-                let limits = [RETENTION_MS, RETENTION_BYTES].into_iter();
-                losses.extend(limits.filter_map(|key| Some(beyond(key, limit(now(key)?)?))));
-            }
-        }
-        (UNCLEAN_ELECTION, Some(after)) if after.eq_ignore_ascii_case("true") && now(key) != Some("true") => {
-            losses.push("A replica that is out of sync may become the leader. Records are lost then.".to_owned());
-        }
-        _ => {}
-    }
-    (!losses.is_empty()).then(|| losses.join(" "))
-}
-
-#[cfg(test)]
-mod tests {
-    use admin::configs::ConfigSynonym;
-
-    use super::*;
-
-    const OWN: &str = "DYNAMIC_TOPIC_CONFIG";
-
-    fn entry(key: &str, value: &str) -> ConfigEntry {
-        ConfigEntry {
-            key: key.to_owned(),
-            value: Some(value.to_owned()),
-            source: OWN,
-            read_only: false,
-            sensitive: false,
-            synonyms: Vec::new(),
-        }
-    }
-
-    #[test]
-    fn only_a_change_that_deletes_records_has_a_warning() {
-        for (policy, key, after, expected) in [
-            ("delete", RETENTION_MS, Some("60000"), "older than 60 s"),
-            ("delete", RETENTION_MS, Some("7200000"), ""),
-            ("delete", RETENTION_MS, Some("-1"), ""),
-            ("delete", RETENTION_MS, None, "may delete"),
-            ("compact", RETENTION_MS, Some("1"), ""),
-            ("compact, delete", RETENTION_BYTES, Some("1000"), "beyond 1"),
-            ("compact", CLEANUP_POLICY, Some("compact,delete"), "older than 1 h"),
-            ("delete", CLEANUP_POLICY, Some("compact"), "newest record of each key"),
-            ("compact,delete", CLEANUP_POLICY, Some("delete"), ""),
-            ("delete", UNCLEAN_ELECTION, Some("TRUE"), "out of sync"),
-            ("delete", "segment.ms", None, ""),
-        ] {
-            let entries = [
-                entry(CLEANUP_POLICY, policy),
-                entry(RETENTION_MS, "3600000"),
-                entry(RETENTION_BYTES, "-1"),
-            ];
-            let warning = loss(&entries, key, after).unwrap_or_default();
-            let is_right = warning.contains(expected) && warning.is_empty() == expected.is_empty();
-            assert!(is_right, "{policy}, {key}={after:?}: {warning}");
-        }
-    }
-
-    #[test]
-    fn the_clusters_value_has_the_unit_of_the_topics_key() {
-        let mut retention = entry(RETENTION_MS, "5");
-        assert_eq!(inherited(&retention, OWN), None);
-        let values = [
-            (RETENTION_MS, "5", OWN),
-            ("log.retention.hours", "2", "STATIC_BROKER_CONFIG"),
-        ];
-        retention
-            .synonyms
-            .extend(values.map(|(key, value, source)| ConfigSynonym {
-                key: key.to_owned(),
-                value: Some(value.to_owned()),
-                source,
-            }));
-        assert_eq!(inherited(&retention, OWN).as_deref(), Some("7200000"));
     }
 }

@@ -125,6 +125,25 @@ fn a_stopped_group_names_the_partitions_without_a_commit() {
 }
 
 #[test]
+fn a_lower_retention_comes_with_a_warning_and_the_command_that_reverts_it() {
+    let user = User::with(&[TopicSpec::new("t", 1, 1).config("retention.ms", "9000")]);
+    for (line, text) in [
+        ("topic alter t -c retention.ms=7 --dry-run", "older than 7 ms"),
+        ("topic alter t -c retention.ms=7", "alter t --config retention.ms=9000"),
+        (
+            "config alter topic t -c retention.bytes=1",
+            "topic t --delete-config retention.bytes",
+        ),
+        (
+            "config alter broker --default -c log.retention.ms=7",
+            "--default --delete-config log.retention.ms",
+        ),
+    ] {
+        user.hears(line, 0, text);
+    }
+}
+
+#[test]
 fn records_that_are_left_out_repeated_or_taken_unread_are_named() {
     let user = User::with(&[TopicSpec::new("t", 1, 1)]);
     user.hears("produce t a b c", 0, "");

@@ -1,0 +1,162 @@
+//! Which records a change of settings deletes.
+
+use super::requests::{ConfigChange, ConfigEntry, ConfigOperation};
+use crate::mirrors::{bytes_text, seconds_text};
+
+const RETENTION_MS: &str = "retention.ms";
+const RETENTION_BYTES: &str = "retention.bytes";
+const CLEANUP_POLICY: &str = "cleanup.policy";
+const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+
+/// Whether a topic's or a broker's setting decides which records are kept.
+pub fn affects_records(key: &str) -> bool {
+    [RETENTION_MS, RETENTION_BYTES, CLEANUP_POLICY, UNCLEAN_ELECTION].contains(&topic_key(key))
+}
+
+fn topic_key(key: &str) -> &str {
+    key.strip_prefix("log.").unwrap_or(key)
+}
+
+/// Says which records these changes put at risk. `entries` are the present settings, as far as they are known.
+pub fn loss(entries: &[ConfigEntry], changes: &[ConfigChange], own_source: &str) -> Option<String> {
+    let entry = |key: &str| entries.iter().find(|entry| topic_key(&entry.key) == key);
+    let now = |key: &str| entry(key)?.value.clone();
+    let then = |key: &str| {
+        let Some(change) = changes.iter().rfind(|change| topic_key(&change.key) == key) else {
+            return now(key);
+        };
+        match change.operation {
+            ConfigOperation::Set => change.value.clone(),
+            ConfigOperation::Delete => inherited(entry(key)?, own_source),
+            ConfigOperation::Append => Some(format!("{},{}", now(key)?, change.value.as_ref()?)),
+            ConfigOperation::Subtract => Some(now(key)?.replace(change.value.as_deref()?, "")),
+        }
+    };
+    let has = |value: Option<String>, word: &str| value.map(|value| value.to_lowercase().contains(word));
+    let begins = |key: &str, word: &str| has(then(key), word) == Some(true) && has(now(key), word) != Some(true);
+    let deletes = has(then(CLEANUP_POLICY), "delete") != Some(false);
+    let limit = |value: Option<String>| value?.trim().parse::<u64>().ok();
+    let lowered = |key: &str| {
+        let before = limit(now(key)).filter(|_| !begins(CLEANUP_POLICY, "delete"));
+        limit(then(key)).filter(|after| deletes && before.is_none_or(|before| *after < before))
+    };
+    let mut losses = Vec::new();
+    if deletes
+        && changes
+            .iter()
+            .any(|it| affects_records(&it.key) && then(topic_key(&it.key)).is_none())
+    {
+        losses.push("The broker doesn't tell the cluster's value. It may delete records.".to_owned());
+    }
+    if begins(CLEANUP_POLICY, "compact") {
+        losses.push("All but the newest record of each key will be deleted.".to_owned());
+    }
+    if let Some(ms) = lowered(RETENTION_MS) {
+        let age = if ms < 1000 {
+            format!("{ms} ms")
+        } else {
+            seconds_text(ms as f64 / 1e3)
+        };
+        losses.push(format!("Records older than {age} will be deleted."));
+    }
+    if let Some(size) = lowered(RETENTION_BYTES).map(bytes_text) {
+        losses.push(format!(
+            "The oldest records beyond {size} in a partition will be deleted."
+        ));
+    }
+    if begins(UNCLEAN_ELECTION, "true") {
+        losses.push("A replica that is out of sync may become the leader. Records are lost then.".to_owned());
+    }
+    (!losses.is_empty()).then(|| losses.join(" "))
+}
+
+/// The value that applies without the topic's own. `None` if the broker doesn't tell it.
+pub fn inherited(entry: &ConfigEntry, own_source: &str) -> Option<String> {
+    if entry.source != own_source {
+        return entry.value.clone();
+    }
+    let next = entry.synonyms.iter().find(|synonym| synonym.source != own_source)?;
+    let value = next.value.clone()?;
+    let unit_ms = match next.key.rsplit('.').next() {
+        Some("hours") => 3_600_000,
+        Some("minutes") => 60_000,
+        _ => return Some(value),
+    };
+    Some(value.parse::<i64>().ok()?.saturating_mul(unit_ms).max(-1).to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::configs::ConfigSynonym;
+
+    const OWN: &str = "DYNAMIC_TOPIC_CONFIG";
+
+    fn entry(key: &str, value: &str) -> ConfigEntry {
+        ConfigEntry {
+            key: key.to_owned(),
+            value: Some(value.to_owned()),
+            source: OWN,
+            read_only: false,
+            sensitive: false,
+            synonyms: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn only_a_change_that_deletes_records_has_a_warning() {
+        for (policy, key, after, expected) in [
+            ("delete", RETENTION_MS, Some("60000"), "older than 60 s"),
+            ("delete", RETENTION_MS, Some("7200000"), ""),
+            ("delete", RETENTION_MS, Some("-1"), ""),
+            ("delete", RETENTION_MS, None, "may delete"),
+            ("compact", RETENTION_MS, Some("1"), ""),
+            ("compact, delete", RETENTION_BYTES, Some("1000"), "beyond 1"),
+            ("compact", CLEANUP_POLICY, Some("compact,delete"), "older than 60 min"),
+            ("delete", CLEANUP_POLICY, Some("compact"), "newest record of each key"),
+            ("compact,delete", CLEANUP_POLICY, Some("delete"), ""),
+            ("delete", UNCLEAN_ELECTION, Some("TRUE"), "out of sync"),
+            ("delete", "segment.ms", None, ""),
+        ] {
+            let entries = [
+                entry(CLEANUP_POLICY, policy),
+                entry(RETENTION_MS, "3600000"),
+                entry(RETENTION_BYTES, "-1"),
+            ];
+            let change = after.map_or_else(|| ConfigChange::delete(key), |value| ConfigChange::set(key, value));
+            let warning = loss(&entries, &[change], OWN).unwrap_or_default();
+            let is_right = warning.contains(expected) && warning.is_empty() == expected.is_empty();
+            assert!(is_right, "{policy}, {key}={after:?}: {warning}");
+        }
+    }
+
+    #[test]
+    fn changes_are_judged_together() {
+        let entries = [entry(CLEANUP_POLICY, "compact"), entry(RETENTION_MS, "7")];
+        let append = ConfigChange {
+            operation: ConfigOperation::Append,
+            ..ConfigChange::set(CLEANUP_POLICY, "delete")
+        };
+        let changes = [append, ConfigChange::set(RETENTION_MS, "-1")];
+        assert!(loss(&entries, &changes[..1], OWN).unwrap().contains("older than 7 ms"));
+        assert_eq!(loss(&entries, &changes, OWN), None);
+    }
+
+    #[test]
+    fn the_clusters_value_has_the_unit_of_the_topics_key() {
+        let mut retention = entry(RETENTION_MS, "5");
+        assert_eq!(inherited(&retention, OWN), None);
+        let values = [
+            (RETENTION_MS, "5", OWN),
+            ("log.retention.hours", "2", "STATIC_BROKER_CONFIG"),
+        ];
+        retention
+            .synonyms
+            .extend(values.map(|(key, value, source)| ConfigSynonym {
+                key: key.to_owned(),
+                value: Some(value.to_owned()),
+                source,
+            }));
+        assert_eq!(inherited(&retention, OWN).as_deref(), Some("7200000"));
+    }
+}
