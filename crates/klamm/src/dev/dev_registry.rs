@@ -5,7 +5,6 @@
 
 use std::net::{self, SocketAddr};
 use std::time::Duration;
-use std::{io, thread};
 
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
@@ -15,16 +14,14 @@ use clap::Args;
 use metadata::levels::Level;
 use processes::Layout;
 use terminal::output::note;
-use tokio::net::{TcpListener, TcpStream};
 
 use super::operations::PausedNodes;
+use super::relay;
 
 const USUAL_PORT: u16 = 8081;
 const LISTENER_KEY: &str = "klamm.schema.registry.listener";
 /// After an override of one of these keys, only the user knows the registry's address, or whether it needs TLS.
 const DECIDING_KEYS: [&str; 3] = [LISTENER_KEY, "listeners", "listener.security.protocol.map"];
-/// The pause after a failed `accept`, which usually lacks a file descriptor.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// The time limit for the request for the cluster's level.
 const LEVEL_WITHIN: Duration = Duration::from_secs(10);
 
@@ -93,12 +90,7 @@ impl DevRegistry {
         };
         let scheme = if self.has_tls { "https" } else { "http" };
         let url = format!("{scheme}://{}", listener.local_addr()?);
-        listener.set_nonblocking(true)?;
-        let runtime = terminal::program::runtime()?;
-        let listener = runtime.block_on(async { TcpListener::from_std(listener) })?;
-        thread::Builder::new()
-            .name("registry-relay".to_owned())
-            .spawn(move || runtime.block_on(accept(listener, self.nodes, paused)))?;
+        relay::start(listener, self.nodes, paused)?;
         Ok(url)
     }
 }
@@ -130,27 +122,6 @@ fn bind_preferred(port: u16) -> Result<net::TcpListener> {
         "note: port {port} is in use, so the schema registry has another one"
     ));
     bind(0)
-}
-
-/// The nodes limit the number of connections, and close idle ones.
-async fn accept(listener: TcpListener, nodes: Vec<SocketAddr>, paused: PausedNodes) {
-    loop {
-        match listener.accept().await {
-            Ok((client, _)) => {
-                let awake = (1..).zip(&nodes).filter(|(id, _)| !paused.lock().contains(id));
-                tokio::spawn(relay(client, awake.map(|(_, node)| *node).collect()));
-            }
-            Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
-        }
-    }
-}
-
-/// Connects the client with the first node that accepts. TLS passes through.
-async fn relay(mut client: TcpStream, nodes: Vec<SocketAddr>) -> io::Result<()> {
-    let mut node = TcpStream::connect(nodes.as_slice()).await?;
-    client.set_nodelay(true)?;
-    node.set_nodelay(true)?;
-    tokio::io::copy_bidirectional(&mut client, &mut node).await.map(drop)
 }
 
 #[cfg(test)]

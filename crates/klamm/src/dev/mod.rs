@@ -7,6 +7,7 @@ mod dev_console;
 mod dev_registry;
 mod ephemeral;
 mod operations;
+mod relay;
 mod secure_clients;
 mod supervisor;
 
