@@ -18,7 +18,7 @@ use terminal::stop_signal::StopSignal;
 use super::dev_registry::{self, DevRegistry, RegistryArguments};
 use super::operations::{Operations, PausedNodes};
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
-use super::{control, dev_bucket, dev_console, ephemeral, secure_clients};
+use super::{control, dev_bucket, dev_console, ephemeral, relay, secure_clients};
 use crate::server::DEBUG_BUILD;
 use crate::settings::{Settings, SettingsSource};
 
@@ -147,6 +147,9 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         );
     }
     ready?;
+    for node in &cluster.layout().nodes {
+        relay::add_ipv6((node.host, node.client).into())?;
+    }
     overrides.extend(registry.iter().flat_map(DevRegistry::overrides).take(1));
     let settings = first_settings(&data, &overrides);
     for warning in &settings.warnings {

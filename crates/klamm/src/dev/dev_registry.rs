@@ -90,6 +90,7 @@ impl DevRegistry {
         };
         let scheme = if self.has_tls { "https" } else { "http" };
         let url = format!("{scheme}://{}", listener.local_addr()?);
+        relay::add_ipv6(listener.local_addr()?)?;
         relay::start(listener, self.nodes, paused)?;
         Ok(url)
     }

@@ -1,6 +1,6 @@
 //! Ports of the supervising process that pass their connections on to nodes.
 
-use std::net::{self, SocketAddr};
+use std::net::{self, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 use std::{io, thread};
 
@@ -21,6 +21,13 @@ pub(super) fn start(listener: net::TcpListener, nodes: Vec<SocketAddr>, paused: 
         .name("relay".to_owned())
         .spawn(move || runtime.block_on(accept(listener, nodes, paused)))?;
     Ok(())
+}
+
+/// Serves a port of 127.0.0.1 on `::1`, too, because many clients try that address of `localhost` first.
+/// Does nothing if the machine lacks IPv6, or the port is taken there.
+pub(super) fn add_ipv6(address: SocketAddr) -> Result<()> {
+    net::TcpListener::bind((Ipv6Addr::LOCALHOST, address.port()))
+        .map_or(Ok(()), |bound| start(bound, vec![address], PausedNodes::default()))
 }
 
 /// The nodes limit the number of connections, and close idle ones.

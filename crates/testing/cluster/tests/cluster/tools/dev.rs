@@ -47,6 +47,11 @@ fn killed_nodes_are_started_again_and_a_closed_input_stops_all() {
     };
     klamm("topic create orders --partitions 1");
     klamm("produce orders first");
+    if std::net::TcpListener::bind("[::1]:0").is_ok() {
+        let list = ["topic", "list", "-b", &bootstrap.replace("127.0.0.1", "[::1]")];
+        let done = Command::new(klamm_binary().unwrap()).args(list).output().unwrap();
+        assert!(done.status.success(), "{done:?}");
+    }
     let mut registry = Visitor::of(&printed("schema registry    http://", 1));
     let lists_subjects = || Ok(registry.get("/subjects").ok().filter(|reply| reply.body == "[]"));
 
