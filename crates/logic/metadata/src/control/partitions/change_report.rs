@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use types::{BrokerId, TopicIdPartition};
 
 use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration};
+use crate::proto::MetadataRecord;
 use crate::proto::control_request::Request;
 use crate::proto::metadata_record::Record;
-use crate::proto::{KeptTopic, MetadataRecord};
 use crate::record::partition_from;
 
 /// The limit for the number of partitions that a report lists by name.
@@ -57,10 +57,6 @@ pub(in crate::control) fn report_changes(
 ) -> Vec<ChangeReport> {
     let changed: BTreeSet<TopicIdPartition> = records.iter().filter_map(changed_partition).collect();
     let mut reports = BTreeMap::new();
-    let undeleted: BTreeSet<_> = match request {
-        Request::ElectLastKnown(_) => before.kept_topics().map(KeptTopic::successor).collect(),
-        _ => BTreeSet::new(),
-    };
     for id in changed {
         let (Some(old), Some(new), Some(topic)) = (
             before.partition(id),
@@ -70,8 +66,8 @@ pub(in crate::control) fn report_changes(
             continue;
         };
         let Some(mut kind) = kind_of(old, new) else { continue };
-        // The undelete has proven these logs whole, or the operator has accepted their loss (UNDO-2).
-        if undeleted.contains(&id.topic_id) && old.partition_epoch.0 == 0 {
+        // An undeleted or rescued partition gets its first leader, with the logs that its plan has named (UNDO-2, RESCUE-1).
+        if matches!(request, Request::ElectLastKnown(_)) && old.partition_epoch.0 == 0 {
             kind = ChangeKind::LeaderElected;
         }
         let report = reports.entry(kind).or_insert_with(|| ChangeReport {

@@ -114,6 +114,8 @@ fn undo(reader: &mut Reader) {
     let page = read_page("undo");
     reader.follow(section(&page, "Steps"));
     reader.follow(section(&page, "Check the result"));
+    let events = reader.run("klamm cluster events");
+    assert!(!events.contains("unclean election"), "{events}");
 }
 
 /// Loses all disks. What each of the earlier guides has made must return.
