@@ -18,6 +18,8 @@ const DEFAULT_KEEP_MS: i64 = 24 * 3_600_000;
 /// A feature level that only a new cluster gets. Clients don't see it.
 pub(crate) const FOUNDED_WITH_UNDO: &str = "klamm.undo";
 const BROKER_DELAY_MS: &str = "log.segment.delete.delay.ms";
+/// Kafka's default delay. Copied settings often repeat it, so it doesn't show a wish to erase a topic early.
+const DEFAULT_DELAY_MS: i64 = 60_000;
 
 /// The values that are explicit in a controller's file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -58,7 +60,7 @@ impl MetadataImage {
         }
     }
 
-    /// How long a topic is kept. An explicit delay says when its files must be gone.
+    /// How long a topic is kept. A delay other than the default says when its files must be gone.
     pub(crate) fn topic_keep_ms(&self, topic: &TopicImage, file: UndoSettings) -> i64 {
         if is_coordinator_topic(topic.name.as_str()) {
             return 0;
@@ -67,7 +69,11 @@ impl MetadataImage {
         let brokers = self
             .brokers()
             .filter_map(|it| number(self.broker_config(Some(it.id)), BROKER_DELAY_MS).or(cluster));
-        let delay = number(self.topic_config(&topic.name), "file.delete.delay.ms").or(brokers.min());
+        let is_chosen = |delay: &i64| *delay != DEFAULT_DELAY_MS;
+        let own = number(self.topic_config(&topic.name), "file.delete.delay.ms");
+        let of_brokers = brokers.filter(is_chosen).min();
+        // A topic's default is a choice too, if it overrides the choice of a broker.
+        let delay = own.filter(|it| is_chosen(it) || of_brokers.is_some()).or(of_brokers);
         self.undo_keep_ms(file.keep_ms).min(delay.unwrap_or(i64::MAX))
     }
 }

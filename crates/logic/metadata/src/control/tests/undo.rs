@@ -136,6 +136,20 @@ fn an_explicit_delay_limits_the_time_and_internal_topics_are_not_kept() {
             Some(8),
         ),
         (ConfigResourceType::Topic, "t", "file.delete.delay.ms", "9", Some(9)),
+        (
+            ConfigResourceType::Topic,
+            "t",
+            "file.delete.delay.ms",
+            "60000",
+            Some(DAY_MS),
+        ),
+        (
+            ConfigResourceType::Broker,
+            "",
+            "log.segment.delete.delay.ms",
+            "60000",
+            Some(DAY_MS),
+        ),
     ] {
         let (mut cluster, _) = with_topic();
         assert_eq!(cluster.set_config(kind, name, key, Some(value)), ErrorCode::None);
@@ -143,6 +157,14 @@ fn an_explicit_delay_limits_the_time_and_internal_topics_are_not_kept() {
         cluster.topic("__consumer_offsets", &[1]);
         assert_eq!(cluster.delete("__consumer_offsets"), None);
     }
+}
+
+#[test]
+fn a_topics_default_delay_counts_where_the_brokers_erase_early() {
+    let (mut cluster, _) = with_topic();
+    cluster.set_config(ConfigResourceType::Broker, "", "log.segment.delete.delay.ms", Some("8"));
+    cluster.set_config(ConfigResourceType::Topic, "t", "file.delete.delay.ms", Some("60000"));
+    assert_eq!(cluster.delete("t").unwrap().deadline_ms, 60_000);
 }
 
 #[test]
