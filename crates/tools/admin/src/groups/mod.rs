@@ -24,6 +24,7 @@ mod stream_tasks;
 mod streams;
 mod undo;
 
+pub use ::coordinator::REDRIVE_GROUP_PREFIX;
 pub use backlog::{Backlog, backlog};
 pub use commit::commit_offsets;
 pub(crate) use commit::{ExpectedIds, commit_with_metadata};

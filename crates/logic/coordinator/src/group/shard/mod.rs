@@ -42,8 +42,8 @@ pub use offsets::{
     CommittedTopic, ComparedLog, CompleteTransactionResponse, CopyOffsetsResponse, CopyOutcome, FetchedOffset,
     HeldOffset, HeldOffsetsResponse, LowerOffsetsRequest, LowerOffsetsResponse, OffsetCommitRequest,
     OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse,
-    OffsetToCommit, OffsetToCopy, PartitionResult, SaveStartsRequest, SaveStartsResponse, SavedGroupsResponse,
-    SavedOffsetsResponse, Stability, StartToSave, TopicPartitions, TxnOffsetCommitResponse,
+    OffsetToCommit, OffsetToCopy, PartitionResult, REDRIVE_GROUP_PREFIX, SaveStartsRequest, SaveStartsResponse,
+    SavedGroupsResponse, SavedOffsetsResponse, Stability, StartToSave, TopicPartitions, TxnOffsetCommitResponse,
 };
 pub use share::{
     AlterShareOffsetsRequest, AlterShareOffsetsResponse, DeleteShareOffsetsRequest, DeleteShareOffsetsResponse,

@@ -200,6 +200,15 @@ fn offsets_of_a_simple_group_expire_by_their_commit_or_by_their_own_time() {
 }
 
 #[test]
+fn the_progress_of_a_redrive_does_not_expire() {
+    let mut shell = Shell::new(GroupConfig::default());
+    commit_as(&mut shell, |request| request.group_id = "klamm-redrive-g".into());
+    let entries = shell.shard.entry_count();
+    shell.pass(8 * DAY_MS);
+    assert!(entries > 0 && shell.shard.entry_count() == entries);
+}
+
+#[test]
 fn a_flood_of_expired_offsets_is_spread_over_rounds() {
     let mut shell = Shell::new(GroupConfig::default());
     commit_as(&mut shell, |request| {

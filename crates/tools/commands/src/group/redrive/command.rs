@@ -5,7 +5,8 @@ use std::ops::Range;
 
 use admin::brokers::Brokers;
 use admin::groups::{
-    DEAD_LETTER_TOPIC, QueueSettings, SHARE, TopicPartition, committed_offsets, listed_groups, share_offsets,
+    DEAD_LETTER_TOPIC, QueueSettings, REDRIVE_GROUP_PREFIX, SHARE, TopicPartition, committed_offsets, listed_groups,
+    share_offsets,
 };
 use admin::printable::printable;
 use admin::topics::describe_topics;
@@ -150,7 +151,7 @@ impl RedriveArgs {
     }
 
     fn progress_id(&self) -> String {
-        format!("klamm-redrive-{}", self.name)
+        format!("{REDRIVE_GROUP_PREFIX}{}", self.name)
     }
 
     fn sender(&self, letters: &Reader) -> Result<Sender> {

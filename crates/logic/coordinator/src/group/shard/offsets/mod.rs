@@ -20,6 +20,7 @@ pub use mirrored_offsets::{
 };
 pub use offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit, PartitionResult};
 pub use offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
+pub use offset_expiry::REDRIVE_GROUP_PREFIX;
 pub use offset_fetch::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};
 pub use save_offsets::{SaveStartsRequest, SaveStartsResponse, SavedGroupsResponse, SavedOffsetsResponse, StartToSave};
 pub use txn_offset_commit::TxnOffsetCommitResponse;

@@ -23,6 +23,10 @@ use crate::group::record::{CommittedOffset, MirrorMark, RecordKey};
 use crate::group::shard::GroupShard;
 use crate::{ClusterView, CoordinatorRecord, GroupState};
 
+/// Begins the ids of the groups in which `klamm group redrive` keeps its progress. Their offsets stay as long as their
+/// topic, because a run without them would send all old dead letters again.
+pub const REDRIVE_GROUP_PREFIX: &str = "klamm-redrive-";
+
 /// The maximum number of tombstones that one check for expired offsets writes, so that each append stays small. If a
 /// check reaches the limit, the next check continues there after 1 ms.
 const MAX_TOMBSTONES: usize = 2_000;
@@ -56,8 +60,10 @@ impl GroupShard {
             }
             last = Some(id);
             let unused_since = self.unused_since.remove(id);
-            let is_needed =
-                |topic: &TopicName| group.needs_offsets_of(topic) || cluster.mirrored_topic(topic).is_some();
+            let is_redrive = id.starts_with(REDRIVE_GROUP_PREFIX);
+            let is_needed = |topic: &TopicName| {
+                is_redrive || group.needs_offsets_of(topic) || cluster.mirrored_topic(topic).is_some()
+            };
             let is_expired = |committed: &CommittedOffset| {
                 let since = retention_start(group, committed);
                 since.is_some_and(|since| self.is_expired(committed, since, self.wall.agreed(now)))
