@@ -48,6 +48,13 @@ fn a_reassignment_stays_until_the_operator_asks_for_a_balance_or_a_drain() {
 }
 
 #[test]
+fn a_new_broker_stays_empty_while_it_may_replace_a_dead_one() {
+    let mut test = filling();
+    test.cluster.fence(2);
+    assert_eq!(test.round().step, None);
+}
+
+#[test]
 fn a_cancelled_move_does_not_start_again() {
     let mut test = filling();
     test.step();
