@@ -1,7 +1,7 @@
 //! Checks whether a node can be stopped. Every partition must keep its min ISR, and the metadata quorum its majority
 //! (STOP-1). The node must also be able to connect again, so no certificate between nodes may have expired.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::proto::FindingKind;
 use metadata::{DamagedCopies, StopPartition, StopRisks, StopVoter, risks_of_stopping};
@@ -71,6 +71,8 @@ pub struct Majority {
 pub struct StopCheck<'a> {
     /// The topic, number, ISR and min ISR of each partition.
     isrs: Vec<(&'a str, i32, Vec<BrokerId>, usize)>,
+    /// The partitions whose downtime the operator accepts.
+    accepted: BTreeSet<(&'a str, i32)>,
     voters: Vec<StopVoter>,
     view: View,
     /// Unfenced brokers that don't answer. They may have died just now.
@@ -98,6 +100,7 @@ impl<'a> StopCheck<'a> {
         let voters = quorum.iter().filter(|replica| replica.role.votes());
         Self {
             isrs: isrs.collect(),
+            accepted: BTreeSet::new(),
             voters: voters.map(QuorumReplica::as_voter).collect(),
             view,
             silent: Vec::new(),
@@ -105,6 +108,29 @@ impl<'a> StopCheck<'a> {
             refused_certificates: Vec::new(),
             warnings: Vec::new(),
         }
+    }
+
+    /// Leaves out the partitions that no wait can make safe: all their replicas are in sync, and the min ISR needs them all.
+    /// `topics` are those of [`Self::new`].
+    pub fn accept_downtime(&mut self, topics: &[TopicDescription]) {
+        let described = topics.iter().flat_map(|topic| &topic.partitions);
+        for ((topic, partition, isr, min_isr), described) in self.isrs.iter().zip(described) {
+            // A silent broker may be dead, although it is still in the ISR.
+            let all_respond = !isr.iter().any(|id| self.silent.contains(&id.0));
+            if all_respond && isr.len() == described.replicas.len() && isr.len() <= *min_isr {
+                self.accepted.insert((*topic, *partition));
+            }
+        }
+    }
+
+    fn guarded(&self) -> impl Iterator<Item = StopPartition<'_>> {
+        let all = self.isrs.iter().map(|(topic, partition, isr, min_isr)| StopPartition {
+            topic,
+            partition: *partition,
+            isr,
+            min_isr: *min_isr,
+        });
+        all.filter(|it| !self.accepted.contains(&(it.topic, it.partition)))
     }
 
     /// Adds what these nodes have found in their certificates and logs.
@@ -148,13 +174,11 @@ impl<'a> StopCheck<'a> {
 
     /// What would be at risk if this node alone stopped.
     pub fn verdict(&self, node: i32) -> Verdict {
-        let partitions = self.isrs.iter().map(|(topic, partition, isr, min_isr)| StopPartition {
-            topic,
-            partition: *partition,
-            isr,
-            min_isr: *min_isr,
-        });
-        Verdict::of(node, risks_of_stopping(BrokerId(node), partitions, &self.voters), self)
+        Verdict::of(
+            node,
+            risks_of_stopping(BrokerId(node), self.guarded(), &self.voters),
+            self,
+        )
     }
 
     fn last_good_copies(&self, node: BrokerId) -> Vec<String> {
@@ -173,8 +197,8 @@ impl<'a> StopCheck<'a> {
         for voter in &mut voters {
             voter.caught_up &= counts(voter.node);
         }
-        let mut own = self.isrs.iter().filter(|(_, _, isr, _)| isr.contains(&node));
-        own.all(|(_, _, isr, min_isr)| isr.iter().filter(|id| counts(**id)).count() > *min_isr)
+        let mut own = self.guarded().filter(|it| it.isr.contains(&node));
+        own.all(|it| it.isr.iter().filter(|id| counts(**id)).count() > it.min_isr)
             && risks_of_stopping(node, [], &voters).is_safe()
     }
 }

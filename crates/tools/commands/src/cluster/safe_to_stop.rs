@@ -8,11 +8,12 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::{StopCheck, Verdict, reach_quorum};
+use admin::mirrors::some_names;
 use admin::topics::{MIN_ISR, describe_topics, min_isr_of};
 use anyhow::{Result, bail};
 use clap::Args;
 use terminal::connection_options::ConnectionArgs;
-use terminal::output::{Output, table};
+use terminal::output::{Output, note, table};
 use types::{Answer, Check};
 
 /// The maximum number of partitions to list in the text output. The JSON output has all of them.
@@ -23,6 +24,9 @@ const NAMED: usize = 20;
 pub struct SafeToStopArgs {
     /// The node [default: every node, each checked on its own]
     node: Option<i32>,
+    /// Accept the downtime of partitions that have too few replicas for any restart, as with replication factor 1
+    #[arg(long)]
+    accept_downtime: bool,
     #[command(flatten)]
     connection: ConnectionArgs,
     #[command(flatten)]
@@ -47,11 +51,23 @@ impl SafeToStopArgs {
             None => known.iter().copied().collect(),
         };
         let check = StopCheck::new(&topics, &min_isr, &quorum.replicas, quorum.view);
-        let check = check.ask_nodes(&self.connection, &mut cluster).await?;
-        let verdicts: Vec<Verdict> = nodes.into_iter().map(|node| check.verdict(node)).collect();
+        let mut check = check.ask_nodes(&self.connection, &mut cluster).await?;
+        let strict = Vec::from_iter(nodes.iter().map(|node| check.verdict(*node)));
+        check.accept_downtime(&topics);
+        let lenient = Vec::from_iter(nodes.iter().map(|node| check.verdict(*node)));
+        let unavoidable = some_names(&Vec::from_iter(&at_risk(&strict) - &at_risk(&lenient)));
+        let verdicts = if self.accept_downtime { lenient } else { strict };
         match (self.node, verdicts.as_slice()) {
             (Some(_), [one]) => self.output.write(one, render)?,
             _ => self.output.write(&verdicts, |verdicts| render_all(verdicts))?,
+        }
+        if !unavoidable.is_empty() {
+            note(&format!(
+                "warning: any restart interrupts these partitions, which have too few replicas: {unavoidable}"
+            ));
+            if !self.accept_downtime {
+                note("Waiting doesn't help. Raise their replication factor, or add --accept-downtime.");
+            }
         }
         let mut all = Check::default();
         for verdict in verdicts {
@@ -61,6 +77,11 @@ impl SafeToStopArgs {
         }
         Ok(all.into_result()?)
     }
+}
+
+fn at_risk(verdicts: &[Verdict]) -> BTreeSet<&str> {
+    let risks = verdicts.iter().flat_map(|verdict| &verdict.partitions);
+    risks.map(|risk| risk.partition.as_str()).collect()
 }
 
 pub(super) fn render(verdict: &Verdict) -> String {

@@ -437,8 +437,13 @@ fn stopping_a_second_node_of_three_is_unsafe_and_says_which_partitions() {
     refused(
         &cluster,
         &["cluster", "safe-to-stop", &lone.to_string()],
-        &["single-0", "0 in-sync replicas"],
+        &["single-0", "0 in-sync replicas", "Waiting doesn't help"],
     );
+    let accepting = ["cluster", "safe-to-stop", &lone.to_string(), "--accept-downtime"];
+    wait_until("the other voters to catch up", 30, || {
+        cluster.klamm_json(&accepting).map(Some)
+    })
+    .unwrap();
     let (status, text) = cluster.node(lone).unwrap().http_get("safe-to-stop").unwrap();
     assert!(
         status == 503 && text.contains("single-0") && !text.contains("majority"),
@@ -466,6 +471,7 @@ fn stopping_a_second_node_of_three_is_unsafe_and_says_which_partitions() {
         assert_eq!(partition["inSyncReplicasLeft"], 1);
         assert_eq!(partition["minInsyncReplicas"], 2);
     }
+    assert!(!cluster.klamm(&accepting).unwrap().status.success());
     let (status, text) = cluster.node(other).unwrap().http_get("safe-to-stop").unwrap();
     assert_eq!(status, 503, "{text}");
     assert!(
