@@ -121,7 +121,7 @@ impl Versions {
         let known = (self.level.saturating_add(1)..self.newest_level).take_while(|level| *level <= Level::NEWEST.0);
         let sentences = known.chain([self.newest_level]).map(|level| {
             let features = Level(level).enables().unwrap_or("the features of its release");
-            format!("Format level {level} enables {features}.")
+            format!("Level {level} enables {features}.")
         });
         sentences.collect::<Vec<_>>().join(" ")
     }
@@ -196,7 +196,7 @@ mod tests {
             };
             versions.gain()
         };
-        assert!(gain(2).starts_with("Format level 3 enables a list"));
-        assert!(gain(1).starts_with("Format level 2 enables transactions") && gain(1).ends_with(&gain(2)));
+        assert!(gain(2).starts_with("Level 3 enables a list"));
+        assert!(gain(1).starts_with("Level 2 enables transactions") && gain(1).ends_with(&gain(2)));
     }
 }

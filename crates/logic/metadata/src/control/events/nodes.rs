@@ -42,9 +42,9 @@ pub(super) fn node_events(request: &Request, before: &MetadataImage, after: &Met
         Request::DirectoriesOffline(it) => of_disk(it.broker_id, "has an offline log directory or replica").warning(),
         Request::ReplicasDamaged(it) => of_disk(it.broker_id, "has a damaged or missing log").warning(),
         Request::ReplicasFull(it) if it.full.is_empty() => {
-            of_disk(it.broker_id, "has fewer replicas on a full or stalled disk")
+            of_disk(it.broker_id, "has fewer replicas on a full disk, or on a stalled one")
         }
-        Request::ReplicasFull(it) => of_disk(it.broker_id, "has a full or stalled disk").warning(),
+        Request::ReplicasFull(it) => of_disk(it.broker_id, "has a full disk, or a stalled one").warning(),
         Request::MarkHistory(it) => of_cluster(&format!("node {} became the active controller", it.controller_id)),
         Request::Bootstrap(_) => of_cluster("the cluster was created"),
         Request::Restore(it) if before.cluster_id().is_none() => {
