@@ -17,9 +17,13 @@ use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// The free memory that each heap keeps instead of returning it to the kernel. It is enough for a few requests.
+/// The heaps together keep one in this many bytes of the memory limit free, instead of returning it to the kernel.
 #[cfg(target_env = "gnu")]
-const KEPT_BYTES: i32 = 16 << 20;
+const KEPT_SHARE: u64 = 32;
+/// Each heap keeps enough for a few requests, and at most enough for two Fetch responses of the largest default size.
+/// A response that needs new pages costs nearly twice the CPU time.
+#[cfg(target_env = "gnu")]
+const KEPT_BYTES: std::ops::Range<u64> = (16 << 20)..(128 << 20);
 /// glibc gives a block its own `mmap` mapping only above this size. A node's normal buffers are smaller, so they come
 /// from a heap and are reused.
 #[cfg(target_env = "gnu")]
@@ -51,9 +55,11 @@ pub(crate) fn set_up(limit_bytes: u64) {
     let cores = available_parallelism().map_or(1, usize::from);
     let affordable = usize::try_from(limit_bytes / BYTES_PER_HEAP).unwrap_or(HEAPS_MAX);
     let heaps = cores.div_ceil(CORES_PER_HEAP).min(affordable).clamp(1, HEAPS_MAX);
+    let kept = (limit_bytes / KEPT_SHARE / heaps as u64).clamp(KEPT_BYTES.start, KEPT_BYTES.end);
+    let kept = i32::try_from(kept).unwrap_or(i32::MAX);
     let settings = [
         ("MALLOC_ARENA_MAX", libc::M_ARENA_MAX, i32::try_from(heaps).unwrap_or(1)),
-        ("MALLOC_TRIM_THRESHOLD_", libc::M_TRIM_THRESHOLD, KEPT_BYTES),
+        ("MALLOC_TRIM_THRESHOLD_", libc::M_TRIM_THRESHOLD, kept),
         ("MALLOC_MMAP_THRESHOLD_", libc::M_MMAP_THRESHOLD, OWN_MAPPING_BYTES),
     ];
     for (variable, parameter, value) in settings {
