@@ -22,32 +22,44 @@ class Record(NamedTuple):
         return Record(int(key), partition, UNKNOWN_OFFSET if offset is None else offset)
 
 
-def read_topic(bootstrap: str, client: str, topic: str, partitions: int) -> Iterator[Record]:
-    """From the beginning to the end, with the default fetch sizes."""
-    settings = {
-        "bootstrap.servers": bootstrap,
-        "client.id": client,
-        "group.id": client,
-        "enable.auto.commit": False,
-        "enable.partition.eof": True,
-        "auto.offset.reset": "error",
-        "fetch.queue.backoff.ms": 50,
-        "log_level": 0,
-    }
-    unfinished: set[int | None] = set(range(partitions))
-    with closing(Consumer(settings)) as consumer:
-        consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in range(partitions)])
-        while unfinished:
-            message = consumer.poll(1)
-            if message is None:
-                continue
+class Reader:
+    """Reads a topic from the beginning to the end, with the default fetch sizes."""
+
+    def __init__(self, bootstrap: str, client: str, topic: str, partitions: int) -> None:
+        settings = {
+            "bootstrap.servers": bootstrap,
+            "client.id": client,
+            "group.id": client,
+            "enable.auto.commit": False,
+            "enable.partition.eof": True,
+            "auto.offset.reset": "error",
+            # By default, 200 consumers would queue 13 GB.
+            "queued.min.messages": 64,
+            "fetch.queue.backoff.ms": 50,
+            "log_level": 0,
+        }
+        self.unfinished: set[int | None] = set(range(partitions))
+        self._consumer = Consumer(settings)
+        self._consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in range(partitions)])
+
+    def take(self, seconds: float) -> Iterator[Record]:
+        for message in self._consumer.consume(1000, seconds):
             error = message.error()
             if error is None:
                 yield Record.of(message)
             elif error.code() == KafkaError._PARTITION_EOF:
-                unfinished.discard(message.partition())
+                self.unfinished.discard(message.partition())
             else:
                 raise KafkaException(error)
+
+    def close(self) -> None:
+        self._consumer.close()
+
+
+def read_topic(bootstrap: str, client: str, topic: str, partitions: int) -> Iterator[Record]:
+    with closing(Reader(bootstrap, client, topic, partitions)) as reader:
+        while reader.unfinished:
+            yield from reader.take(0.1)
 
 
 def lost_or_doubled(acknowledged: list[Record], read: list[Record]) -> int:

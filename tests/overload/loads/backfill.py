@@ -4,14 +4,15 @@ import math
 import os
 import threading
 from functools import partial
-from time import monotonic
+from itertools import cycle, islice
+from time import monotonic, sleep
 
 from confluent_kafka import KafkaError, Message, Producer
 
 from cluster import Cluster
 from lab import MB, Aborted
 from loads.crowd import HEAVY_CLIENTS
-from records import Record, lost_or_doubled, read_topic
+from records import Reader, Record, lost_or_doubled
 
 VALUE = os.urandom(MB // 16)
 
@@ -88,21 +89,26 @@ class Replay:
         self._backfill = backfill
         self._lab = backfill.cluster.lab
         self.read: list[list[Record]] = [[] for _ in range(consumers)]
-        self._start = threading.Barrier(consumers)
-        self._threads = [self._lab.thread(partial(self._consume, index)) for index in range(consumers)]
+        # One thread serves all consumers. Hundreds would keep Python's lock from the thread that measures.
+        self._thread = self._lab.thread(self._consume)
 
-    def _consume(self, index: int) -> None:
+    def _consume(self) -> None:
         cluster, topic = self._backfill.cluster, self._backfill.topic
-        self._start.wait()
-        for record in read_topic(cluster.bootstrap, HEAVY_CLIENTS[index % len(HEAVY_CLIENTS)], topic, cluster.topics[topic]):
-            self.read[index].append(record)
+        clients = islice(cycle(HEAVY_CLIENTS), len(self.read))
+        readers = {index: Reader(cluster.bootstrap, client, topic, cluster.topics[topic]) for index, client in enumerate(clients)}
+        while readers:
+            for index, reader in list(readers.items()):
+                self.read[index].extend(reader.take(0))
+                if not reader.unfinished:
+                    readers.pop(index).close()
+            sleep(0.01)
 
     def progress(self) -> float:
         """From 0 to 1."""
         return sum(map(len, self.read)) / len(self.read) / len(self._backfill.acknowledged)
 
     def has_ended(self) -> bool:
-        return not any(thread.is_alive() for thread in self._threads)
+        return not self._thread.is_alive()
 
     def judge(self) -> None:
         self._lab.wait_for("the consumers to reach the end", self.has_ended, 120 if self._lab.short else 600)
