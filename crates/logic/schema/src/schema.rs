@@ -27,6 +27,11 @@ pub trait Schema: Any + Debug + Send + Sync {
         0
     }
 
+    /// The rules that [`Schema::check`] doesn't evaluate. They make no record fail.
+    fn unchecked(&self) -> &[Finding] {
+        &[]
+    }
+
     /// Whether a consumer with this schema can read records that were written with `writer`.
     fn can_read(&self, writer: &dyn Schema) -> Verdict;
 

@@ -92,22 +92,3 @@ impl Change<'_> {
         }
     }
 }
-
-/// The warning about a rule that no record can be checked against.
-pub(super) fn unchecked(rule: &Rule) -> Option<Finding> {
-    let (source, stop) = match rule {
-        Rule::Unresolved(reference) => (reference, Stop::Reference),
-        Rule::Pattern(pattern) if pattern.parts.is_err() => (&pattern.source, Stop::Pattern),
-        Rule::Properties(own) => (
-            &own.patterns.iter().find(|own| own.0.parts.is_err())?.0.source,
-            Stop::Pattern,
-        ),
-        _ => return None,
-    };
-    Some(Finding {
-        kind: "NOT_CHECKABLE",
-        field: String::new(),
-        problem: format!("the check `content` refuses each value under {source:.100}: {stop}"),
-        advice: "write it in another way, or use the check `id`".to_owned(),
-    })
-}

@@ -10,9 +10,16 @@ use super::graph::{ANYTHING, Bound, Graph, Id, Items, NOTHING, Properties, Rule}
 use super::pattern::Pattern;
 use super::pattern_syntax::Unparsed;
 use super::references::{Draft, References};
-use super::values::{ARRAY, INTEGER, NUMBER, OBJECT, STRING, Types, identity, type_named, type_of};
+use super::values::{ALL_TYPES, ARRAY, INTEGER, NUMBER, OBJECT, STRING, Types, identity, type_named, type_of};
 use super::work::{Stop, Work};
-use crate::{InvalidSchema, Origin};
+use crate::{Finding, InvalidSchema, Origin};
+
+/// The kind of finding for a rule that Klamm can't evaluate.
+pub(super) const NOT_CHECKABLE: &str = "NOT_CHECKABLE";
+/// The kind for a keyword that the drafts let a validator skip.
+const NOT_CHECKED: &str = "NOT_CHECKED";
+/// The findings of each of these kinds.
+const UNCHECKED_MAX: usize = 50;
 
 const BOUNDS: [(&str, Types, Ordering); 10] = [
     ("minimum", NUMBER, Greater),
@@ -116,6 +123,8 @@ pub(super) fn compile(
         ids: BTreeMap::new(),
         patterns: BTreeMap::new(),
         open: Vec::new(),
+        ignored: Vec::new(),
+        unchecked: Vec::new(),
         name: "",
         is_strict: false,
         work,
@@ -124,11 +133,13 @@ pub(super) fn compile(
     while let Some((id, schema, name)) = compiler.open.pop() {
         compiler.name = name;
         compiler.is_strict = origin == Origin::New && !compiler.references.resource_of(schema).is_imported;
-        compiler.rules[id] = compiler.schema(schema)?;
+        compiler.rules[id] = compiler.schema(id, schema)?;
     }
     let mut graph = Graph {
         rules: compiler.rules,
         root,
+        ignored: compiler.ignored,
+        unchecked: compiler.unchecked,
     };
     for id in 0..graph.rules.len() {
         if let Rule::Unevaluated {
@@ -178,6 +189,8 @@ struct Compiler<'a> {
     patterns: BTreeMap<&'a str, Arc<Pattern>>,
     /// Schemas that have an id and no rule yet, each with its `name`.
     open: Vec<(Id, &'a Value, &'a str)>,
+    ignored: Vec<Types>,
+    unchecked: Vec<Finding>,
     /// The nearest property around the current schema, for errors.
     name: &'a str,
     /// Whether a fault in the current schema is refused. A stored schema must load with its faults.
@@ -226,21 +239,47 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    fn keywords(&self, schema: &'a Value) -> Result<Keywords<'a>, InvalidSchema> {
+    fn warn(&mut self, kind: &'static str, what: String) {
+        let finding = Finding {
+            kind,
+            field: format!("{:.100}", self.name),
+            problem: format!("the check `content` doesn't evaluate {what}"),
+            advice: "validate it in the producer".to_owned(),
+        };
+        let has_room = self.unchecked.iter().filter(|known| known.kind == kind).count() < UNCHECKED_MAX;
+        if has_room && !self.unchecked.contains(&finding) {
+            self.unchecked.push(finding);
+        }
+    }
+
+    fn ignore(&mut self, id: Id, types: Types) {
+        self.ignored.resize(self.rules.len(), 0);
+        self.ignored[id] |= types;
+    }
+
+    fn keywords(&mut self, id: Id, schema: &'a Value) -> Result<Keywords<'a>, InvalidSchema> {
         let (draft, mut keywords) = (self.references.resource_of(schema).draft, Keywords::new());
         let is_only_reference = draft <= 7 && schema["$ref"].is_string();
         for (keyword, value) in schema.as_object().into_iter().flatten() {
             match expected(keyword, value) {
                 _ if draft < first_draft(keyword) || (is_only_reference && keyword != "$ref") => {}
-                Some(expected) => self.fault(format!("`{keyword}` must be {expected}"))?,
+                Some(expected) => {
+                    self.fault(format!("`{keyword}` must be {expected}"))?;
+                    self.ignore(id, ALL_TYPES);
+                    self.warn(NOT_CHECKABLE, format!("`{keyword}`, which must be {expected}"));
+                }
+                None if ["format", "contentEncoding", "contentMediaType"].contains(&keyword.as_str()) => {
+                    self.ignore(id, STRING);
+                    self.warn(NOT_CHECKED, format!("`{keyword}`"));
+                }
                 None => keywords.extend([(keyword.as_str(), value)]),
             }
         }
         Ok(keywords)
     }
 
-    fn schema(&mut self, schema: &'a Value) -> Result<Rule, InvalidSchema> {
-        let keywords = &self.keywords(schema)?;
+    fn schema(&mut self, id: Id, schema: &'a Value) -> Result<Rule, InvalidSchema> {
+        let keywords = &self.keywords(id, schema)?;
         let mut rules = self.value_rules(keywords)?;
         rules.extend(self.array_rules(keywords));
         rules.extend(self.object_rules(keywords)?);
@@ -294,7 +333,10 @@ impl<'a> Compiler<'a> {
         }
         Ok(match target {
             Some(target) => self.id(target),
-            None => self.add(Rule::Unresolved(reference.to_owned())),
+            None => {
+                self.warn(NOT_CHECKABLE, format!("{reference:.100}: {}", Stop::Reference));
+                self.add(Rule::Unresolved(reference.to_owned()))
+            }
         })
     }
 
@@ -305,6 +347,11 @@ impl<'a> Compiler<'a> {
         };
         if let Err(Unparsed::Invalid) = pattern.parts {
             self.fault(format!("the pattern {source:.200} isn't a regular expression"))?;
+        }
+        if pattern.parts.is_err() {
+            self.warn(NOT_CHECKABLE, format!("{source:.100}: {}", Stop::Pattern));
+        } else if pattern.is_expensive() {
+            self.warn(NOT_CHECKABLE, format!("the pattern {source:.100} for long values"));
         }
         self.patterns.insert(source, pattern.clone());
         Ok(pattern)

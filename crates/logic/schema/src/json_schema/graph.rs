@@ -9,6 +9,7 @@ use serde_json::{Number, Value};
 use super::pattern::Pattern;
 use super::values::{ALL_TYPES, ARRAY, NUMBER, OBJECT, STRING, Types, order};
 use super::work::{Stop, Work};
+use crate::Finding;
 
 /// The index of a rule.
 pub(super) type Id = usize;
@@ -20,6 +21,10 @@ pub(super) const NOTHING: Id = 1;
 pub(super) struct Graph {
     pub(super) rules: Vec<Rule>,
     pub(super) root: Id,
+    /// By the id of a schema, the types to which its keywords without a rule apply, such as `format`.
+    pub(super) ignored: Vec<Types>,
+    /// What a check doesn't evaluate.
+    pub(super) unchecked: Vec<Finding>,
 }
 
 #[derive(Debug)]
@@ -149,30 +154,27 @@ pub(super) struct Properties {
 }
 
 impl Properties {
-    pub(super) fn rules_for(&self, name: &str, work: &mut Work) -> Result<Vec<Id>, Stop> {
-        self.rules_with(name, |pattern, work| pattern.matches(name, work), work)
-    }
-
     /// For comparisons, a pattern that can't be matched has only the names that neither schema lists.
     pub(super) fn known_rules_for(&self, name: &str, work: &mut Work) -> Result<Vec<Id>, Stop> {
         work.spend(self.patterns.len())?;
         self.rules_with(
             name,
-            |pattern, work| Ok(pattern.parts.is_ok() && pattern.matches(name, work)?),
+            |pattern, work| Ok(Some(pattern.parts.is_ok() && pattern.matches(name, work)?)),
             work,
         )
     }
 
-    fn rules_with(
+    /// The rules for a property. If `matches` has no answer, neither the pattern's rule nor `rest` is sure to apply.
+    pub(super) fn rules_with(
         &self,
         name: &str,
-        matches: impl Fn(&Pattern, &mut Work) -> Result<bool, Stop>,
+        mut matches: impl FnMut(&Pattern, &mut Work) -> Result<Option<bool>, Stop>,
         work: &mut Work,
     ) -> Result<Vec<Id>, Stop> {
         work.read(name)?;
         let mut rules = Vec::from_iter(self.named.get(name).copied());
         for (pattern, rule) in &self.patterns {
-            rules.extend(matches(pattern, work)?.then_some(*rule));
+            rules.extend(matches(pattern, work)?.map_or(Some(ANYTHING), |does| does.then_some(*rule)));
         }
         rules.extend(self.rest.filter(|_| rules.is_empty()));
         Ok(rules)

@@ -1,13 +1,13 @@
 //! A parsed JSON Schema. Its records are JSON already.
 
-use super::compile::compile;
+use super::compile::{NOT_CHECKABLE, compile};
 use super::graph::Graph;
 use super::work::{COMPARE_STEPS_MAX, COMPILE_STEPS_MAX, STEP_BYTES, Work, check_steps_max};
-use super::{changes, proof, text, validate};
+use super::{proof, text, validate};
 use crate::framing::Payload;
 use crate::limits::{DECODED_BYTES_MAX, DEPTH_MAX};
 use crate::schema::in_same_format;
-use crate::{Format, Import, InvalidSchema, Misfit, Origin, Schema, Verdict};
+use crate::{Finding, Format, Import, InvalidSchema, Misfit, Origin, Schema, Verdict};
 
 /// The nesting of a schema's text that `serde_json` reads.
 const SCHEMA_DEPTH_MAX: usize = 127;
@@ -72,10 +72,14 @@ impl Schema for JsonSchema {
         self.extra_bytes
     }
 
+    fn unchecked(&self) -> &[Finding] {
+        &self.graph.unchecked
+    }
+
     fn can_read(&self, writer: &dyn Schema) -> Verdict {
         in_same_format(writer, |writer: &Self| Verdict {
             breaks: proof::compare(&self.graph, &writer.graph, COMPARE_STEPS_MAX),
-            warnings: Vec::from_iter(self.graph.rules.iter().find_map(changes::unchecked)),
+            warnings: Vec::from_iter(self.unchecked().iter().filter(|it| it.kind == NOT_CHECKABLE).cloned()),
         })
     }
 

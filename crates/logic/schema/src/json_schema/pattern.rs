@@ -5,7 +5,7 @@ use regex_automata::nfa::thompson::{NFA, WhichCaptures};
 use regex_syntax::hir::{Hir, HirKind, Look};
 
 use super::pattern_syntax::{self, Unparsed};
-use super::work::{STEP_BYTES, Stop, Work};
+use super::work::{CHECK_STEPS_PER_BYTE, STEP_BYTES, Stop, Work};
 
 /// The memory of one automaton, as in `regex`. It has a copy of `x` for each repetition of `x{1,255}`.
 const AUTOMATON_BYTES_MAX: usize = 10 << 20;
@@ -44,6 +44,16 @@ impl Pattern {
         }
     }
 
+    /// Whether a long text can need more steps than its record has.
+    pub(super) fn is_expensive(&self) -> bool {
+        let steps = self
+            .parts
+            .iter()
+            .flatten()
+            .map(|part| part.steps_per_byte[LENGTHS.len() - 1]);
+        steps.fold(0, usize::saturating_add) > CHECK_STEPS_PER_BYTE * 4 / 5
+    }
+
     /// Whether the pattern matches any part of the text.
     pub(super) fn matches(&self, text: &str, work: &mut Work) -> Result<bool, Stop> {
         for Part {
@@ -52,9 +62,9 @@ impl Pattern {
             steps_per_byte,
         } in self.parts.as_ref().or(Err(Stop::Pattern))?
         {
-            work.spend(10 + engine.get_nfa().states().len() / 32)?;
+            work.spend_above_reserve(10 + engine.get_nfa().states().len() / 32)?;
             let steps_per_byte = steps_per_byte[LENGTHS.partition_point(|length| *length <= text.len())];
-            work.spend(steps_per_byte.saturating_mul(text.len() + 1))?;
+            work.spend_above_reserve(steps_per_byte.saturating_mul(text.len() + 1))?;
             if engine.is_match(&mut engine.create_cache(), text) != *must_match {
                 return Ok(false);
             }

@@ -1,4 +1,8 @@
-//! Checks a value against a graph. `format` is a note for readers, as the drafts allow, and isn't checked.
+//! Checks a value against a graph.
+//!
+//! SCH-5: a rule that isn't evaluated, such as `format` or a look-behind, makes no good record fail. So `false` means
+//! that the value surely doesn't fit, and `true` that it may fit. A `true` that rests on such a rule raises a count of
+//! doubts. `not`, `oneOf`, `if` and `maxContains` can turn a fit into a failure, and do so only for a fit without doubt.
 
 use std::collections::BTreeSet;
 
@@ -9,12 +13,17 @@ use super::values::{Types, identity, is_multiple, type_names, type_of};
 use super::work::{Stop, Work};
 use crate::Misfit;
 
+/// The answer for a comparison, which must be sure. Keywords without a rule take no part in comparisons.
 pub(super) fn fits(graph: &Graph, id: Id, value: &Value, work: &mut Work) -> Result<bool, Stop> {
-    Check::new(graph, work).fits(id, value)
+    let mut check = Check::new(graph, &[], work);
+    match check.fits(id, value)? {
+        true if check.doubts > 0 => Err(check.last_doubt),
+        fits => Ok(fits),
+    }
 }
 
 pub(super) fn check(graph: &Graph, value: &Value, work: &mut Work) -> Result<(), Misfit> {
-    let mut check = Check::new(graph, work);
+    let mut check = Check::new(graph, &graph.ignored, work);
     let problem = match (check.fits(graph.root, value), &graph.rules[check.fault.rule]) {
         (Ok(true), _) => return Ok(()),
         (Err(stop), _) => format!("can't be checked: {stop}"),
@@ -44,17 +53,23 @@ struct Fault<'a> {
 
 struct Check<'a> {
     graph: &'a Graph,
+    ignored: &'a [Types],
     work: &'a mut Work,
+    doubts: usize,
+    last_doubt: Stop,
     fault: Fault<'a>,
-    /// The indexes of the current value's items or properties that rules have evaluated, if a rule asks for them.
+    /// The indexes of the current value's items or properties that rules may have evaluated, if a rule asks for them.
     evaluated: Option<Vec<u32>>,
 }
 
 impl<'a> Check<'a> {
-    fn new(graph: &'a Graph, work: &'a mut Work) -> Self {
+    fn new(graph: &'a Graph, ignored: &'a [Types], work: &'a mut Work) -> Self {
         Self {
             graph,
+            ignored,
             work,
+            doubts: 0,
+            last_doubt: Stop::Pattern,
             fault: Fault::default(),
             evaluated: None,
         }
@@ -65,18 +80,18 @@ impl<'a> Check<'a> {
         self.fault.segments.clear();
         self.work.enter(1)?;
         let evaluated_before = self.evaluated.as_ref().map_or(0, Vec::len);
+        let doubts_before = self.doubts;
         let fits = match (&self.graph.rules[id], value) {
             (Rule::All(parts), _) => self.all(parts, value),
             (Rule::Choice { branches, is_one_of }, _) => self.choice(id, branches, *is_one_of, value),
-            (Rule::Not(rule), _) => self.fits(*rule, value).map(|fits| !fits || self.fail(id, value)),
-            (Rule::If([condition, then, otherwise]), _) => {
-                let branch = if self.fits(*condition, value)? { then } else { otherwise };
-                self.fits(*branch, value)
-            }
+            (Rule::Not(rule), _) => self
+                .fits(*rule, value)
+                .map(|fits| !fits || self.doubts > doubts_before || self.fail(id, value)),
+            (Rule::If(parts), _) => self.conditional(*parts, value),
             (Rule::Items(rules), Value::Array(items)) => self.items(rules, items),
             (Rule::Contains { rule, min, max }, Value::Array(items)) => self
-                .count(*rule, items)
-                .map(|count| (*min..=*max).contains(&count) || self.fail(id, value)),
+                .contains(*rule, *min, *max, items)
+                .map(|fits| fits || self.fail(id, value)),
             (Rule::Properties(rules), Value::Object(members)) => self.properties(rules, members),
             (Rule::PropertyNames(rule), Value::Object(members)) => {
                 self.names(*rule, members).map(|fits| fits || self.fail(id, value))
@@ -95,7 +110,26 @@ impl<'a> Check<'a> {
         if let (Ok(false), Some(evaluated)) = (fits, &mut self.evaluated) {
             evaluated.truncate(evaluated_before);
         }
+        if fits == Ok(false) {
+            self.doubts = doubts_before;
+        } else if self.ignored.get(id).is_some_and(|types| types & type_of(value) != 0) {
+            self.doubts += 1;
+        }
         fits
+    }
+
+    fn doubt(&mut self, reason: Stop) -> bool {
+        (self.doubts, self.last_doubt) = (self.doubts + 1, reason);
+        true
+    }
+
+    fn conditional(&mut self, [condition, then, otherwise]: [Id; 3], value: &'a Value) -> Result<bool, Stop> {
+        let doubts = self.doubts;
+        if !self.fits(condition, value)? {
+            return self.fits(otherwise, value);
+        }
+        let fits_otherwise = self.doubts > doubts && self.fits(otherwise, value)?;
+        Ok(self.fits(then, value)? || fits_otherwise)
     }
 
     fn fail(&mut self, id: Id, value: &Value) -> bool {
@@ -108,7 +142,14 @@ impl<'a> Check<'a> {
     fn single(&mut self, id: Id, value: &Value) -> Result<bool, Stop> {
         let fits = match (&self.graph.rules[id], value) {
             (rule, _) if rule.applies_to() & type_of(value) == 0 => true,
-            (Rule::Unresolved(_), _) => return Err(Stop::Reference),
+            (Rule::Unresolved(_), _) => {
+                if let Some(evaluated) = &mut self.evaluated {
+                    let count = value.as_array().map_or(0, Vec::len) + value.as_object().map_or(0, Map::len);
+                    self.work.spend(count)?;
+                    evaluated.extend(0..count as u32);
+                }
+                self.doubt(Stop::Reference)
+            }
             (Rule::Enum(values), _) => values.contains_key(&identity(value, self.work)?),
             (Rule::Bound(bound), Value::Number(number)) => bound.allows(number),
             (Rule::Bound(bound), Value::Array(items)) => bound.allows(&items.len().into()),
@@ -121,7 +162,9 @@ impl<'a> Check<'a> {
                 self.work.spend(30)?;
                 is_multiple(number, factor)
             }
-            (Rule::Pattern(pattern), Value::String(text)) => pattern.matches(text, self.work)?,
+            (Rule::Pattern(pattern), Value::String(text)) => {
+                pattern.matches(text, self.work).unwrap_or_else(|stop| self.doubt(stop))
+            }
             (Rule::UniqueItems, Value::Array(items)) => {
                 self.work.spend(10 * items.len())?;
                 let identities = items.iter().map(|item| identity(item, self.work));
@@ -154,10 +197,12 @@ impl<'a> Check<'a> {
 
     /// If only one branch is of the value's kind, as in "null or an address", its fault is the one to report.
     fn choice(&mut self, id: Id, branches: &[Id], is_one_of: bool, value: &'a Value) -> Result<bool, Stop> {
-        let (mut fitting, mut near, mut nearest) = (0, 0, Fault::default());
+        let (mut fitting, mut sure, mut near, mut nearest) = (0, 0, 0, Fault::default());
         for branch in branches {
+            let doubts = self.doubts;
             if self.fits(*branch, value)? {
                 fitting += 1;
+                sure += usize::from(self.doubts == doubts);
                 if !is_one_of && self.evaluated.is_none() {
                     break;
                 }
@@ -170,7 +215,7 @@ impl<'a> Check<'a> {
             self.fault = nearest;
             return Ok(false);
         }
-        Ok(fitting == 1 || (fitting > 1 && !is_one_of) || self.fail(id, value))
+        Ok((fitting > 0 && (sure <= 1 || !is_one_of)) || self.fail(id, value))
     }
 
     /// Checks the item or property with this index.
@@ -196,12 +241,16 @@ impl<'a> Check<'a> {
         Ok(true)
     }
 
-    fn count(&mut self, rule: Id, items: &'a [Value]) -> Result<usize, Stop> {
-        let mut count = 0;
+    fn contains(&mut self, rule: Id, min: usize, max: usize, items: &'a [Value]) -> Result<bool, Stop> {
+        let (mut fitting, mut sure) = (0, 0);
         for (index, item) in items.iter().enumerate() {
-            count += usize::from(self.child(rule, index, Segment::Index(index), item)?);
+            let doubts = self.doubts;
+            if self.child(rule, index, Segment::Index(index), item)? {
+                fitting += 1;
+                sure += usize::from(self.doubts == doubts);
+            }
         }
-        Ok(count)
+        Ok(fitting >= min && sure <= max)
     }
 
     /// Properties with single values go first. One of them usually tells the branches of a `oneOf` apart, and a tree
@@ -213,7 +262,7 @@ impl<'a> Check<'a> {
                 if (value.is_object() || value.is_array()) != is_nested {
                     continue;
                 }
-                for rule in rules.rules_for(name, self.work)? {
+                for rule in self.rules_for(rules, name)? {
                     let is_shown =
                         rules.named.contains_key(name) || (rules.patterns.is_empty() && is_stray(name, rule));
                     if !self.child(
@@ -230,11 +279,40 @@ impl<'a> Check<'a> {
         Ok(true)
     }
 
+    fn rules_for(&mut self, rules: &Properties, name: &str) -> Result<Vec<Id>, Stop> {
+        let mut unmatched = None;
+        self.work.spend(rules.patterns.len())?;
+        let found = rules.rules_with(
+            name,
+            |pattern, work| {
+                Ok(pattern
+                    .matches(name, work)
+                    .inspect_err(|stop| unmatched = Some(*stop))
+                    .ok())
+            },
+            self.work,
+        );
+        if let Some(stop) = unmatched {
+            self.doubt(stop);
+        }
+        found
+    }
+
     fn names(&mut self, rule: Id, members: &Map<String, Value>) -> Result<bool, Stop> {
         for name in members.keys() {
             self.work.read(name)?;
-            if !fits(self.graph, rule, &name.as_str().into(), self.work)? {
+            let name = Value::from(name.as_str());
+            let mut check = Check::new(self.graph, self.ignored, self.work);
+            if !check.fits(rule, &name)? {
                 return Ok(false);
+            }
+            if let Check {
+                doubts: 1..,
+                last_doubt,
+                ..
+            } = check
+            {
+                self.doubt(last_doubt);
             }
         }
         Ok(true)

@@ -9,12 +9,15 @@ pub(super) const COMPARE_STEPS_MAX: usize = 20_000_000;
 /// Rules inside rules during a check, which is 8 for each level of the deepest record. They take about 1 MiB of stack.
 const NESTING_MAX: usize = 800;
 
+/// What each byte of a record adds to the steps of its check.
+pub(super) const CHECK_STEPS_PER_BYTE: usize = 500;
+
 /// The steps to check a record. They grow with its size, so that small records can't each take long.
 pub(super) fn check_steps_max(record_bytes: usize) -> usize {
-    (10_000 + 500 * record_bytes).min(50_000_000)
+    (10_000 + CHECK_STEPS_PER_BYTE * record_bytes).min(50_000_000)
 }
 
-/// Why there is no answer. `not` and `anyOf` pass it on, so it never counts as a yes.
+/// Why there is no answer. A comparison never counts it as a yes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Stop {
     #[error("the schema needs more steps than the limit allows")]
@@ -30,6 +33,8 @@ pub(super) enum Stop {
 /// What one call may still do.
 pub(super) struct Work {
     pub(super) steps_left: usize,
+    /// The steps that patterns must leave, so that a check can finish without them.
+    reserve: usize,
     nesting: usize,
 }
 
@@ -37,6 +42,7 @@ impl Work {
     pub(super) fn new(steps: usize) -> Self {
         Self {
             steps_left: steps,
+            reserve: steps / 10,
             nesting: 0,
         }
     }
@@ -44,6 +50,14 @@ impl Work {
     pub(super) fn spend(&mut self, steps: usize) -> Result<(), Stop> {
         self.steps_left = self.steps_left.checked_sub(steps).ok_or(Stop::Steps)?;
         Ok(())
+    }
+
+    /// Pays for matching a pattern. A failure spends nothing.
+    pub(super) fn spend_above_reserve(&mut self, steps: usize) -> Result<(), Stop> {
+        if steps.saturating_add(self.reserve) > self.steps_left {
+            return Err(Stop::Steps);
+        }
+        self.spend(steps)
     }
 
     /// Pays for copying a text, or for looking it up.

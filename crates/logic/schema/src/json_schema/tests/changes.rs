@@ -75,6 +75,7 @@ fn four_changes_are_compatible_although_an_old_record_can_fail() {
     "#;
     for [new, old, record] in rows(table) {
         assert_eq!([breaks(new, old), misfit(&latest(old), record)], ["", ""], "{new}");
-        assert_ne!(misfit(&latest(new), record), "");
+        // Only a validator with back-references refuses the last record.
+        assert_eq!(misfit(&latest(new), record).is_empty(), new.contains("pattern"));
     }
 }

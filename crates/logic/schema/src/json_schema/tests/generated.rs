@@ -105,3 +105,18 @@ fn records_of_the_old_schema_fit_a_compatible_new_one() {
     }
     assert!(compatible > PAIRS / 20, "{compatible}");
 }
+
+/// SCH-5. An empty look-ahead keeps a pattern's meaning, but Klamm no longer evaluates it.
+#[test]
+fn a_good_record_still_fits_when_patterns_are_not_evaluated() {
+    let mut random = Generator(TestRng::deterministic_rng(RngAlgorithm::XorShift));
+    let records = Vec::from_iter((0..120).map(|count| random.record(count % 4)));
+    for _ in 0..PAIRS / 3 {
+        let text = json!({"$schema": LATEST, "oneOf": [random.schema(3), random.schema(2)]}).to_string();
+        let [exact, blind] = [&text, &text.replace("^a", "^a(?=)")].map(|text| schema(&text.parse().unwrap()));
+        for record in records.iter().filter(|_| !blind.unchecked().is_empty()) {
+            let fits = |graph| check(graph, record, &mut Work::new(usize::MAX)).is_ok();
+            assert!(!fits(&exact.graph) || fits(&blind.graph), "{record} {text}");
+        }
+    }
+}

@@ -87,8 +87,10 @@ fn patterns_have_limits() {
     assert_eq!(checked("^(a+)+b"), "doesn't meet `pattern`");
     assert_eq!(checked("^.{1,1000}$"), "");
     assert_eq!(checked(&format!("{}a{}", "(b|c".repeat(24), ")*".repeat(24))), "");
-    assert_stopped(checked("(a?){2000}b"), Stop::Steps);
-    assert_stopped(checked("((a{1000}){1000}){1000}"), Stop::Pattern);
+    for skipped in ["(a?){2000}b", "((a{1000}){1000}){1000}"] {
+        assert_eq!(checked(skipped), "");
+        assert_eq!(schema(&json!({"pattern": skipped})).unchecked().len(), 1);
+    }
     assert!(schema(&json!({"pattern": "a{10000}"})).extra_bytes() > 100_000);
     let long = json!({"pattern": "a".repeat(300_000)}).to_string();
     assert_stopped(JsonSchema::parse(&long, &[], Origin::New).unwrap_err(), Stop::Steps);

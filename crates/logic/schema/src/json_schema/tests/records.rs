@@ -68,14 +68,44 @@ fn patterns_have_the_meaning_of_ecma_262() {
 
 /// SCH-5
 #[test]
-fn a_value_that_cannot_be_checked_is_refused_and_still_decodes() {
-    for pattern in [r"(?<!a)b", r"a(?=b)", r"^(?=a)a|b", r"(a)\1", &"(".repeat(10_000)] {
-        let schema = schema(&json!({"properties": {"a": {"not": {"pattern": pattern}}}}));
-        assert_eq!(misfit(&schema, "{}"), "");
-        assert!(misfit(&schema, r#"{"a":"x"}"#).starts_with("a: can't be checked: a pattern"));
-        assert!(schema.decode(Payload::after_prefix(br#"{"a":"x"}"#)).is_ok());
+fn a_pattern_that_cannot_be_matched_is_named_and_refuses_nothing() {
+    let duration = r"^P(?!$)(\d+D)?(T(?=\d)(\d+H)?(\d+M)?)?$";
+    for pattern in [duration, r"(?<!a)b", r"^(?=a)a|b", r"(a)\1", &"(".repeat(10_000)] {
+        let schema = schema(&json!({"properties": {"a": {"type": "string", "pattern": pattern}}}));
+        assert_eq!(misfit(&schema, r#"{"a":"PT5M"}"#), "");
+        assert_eq!(misfit(&schema, r#"{"a":[]}"#), "a: expected string, found array");
+        assert_eq!(schema.unchecked()[0].field, "a");
         let verdict = schema.can_read(&schema);
         assert_eq!((verdict.breaks.len(), verdict.warnings[0].kind), (0, "NOT_CHECKABLE"));
+    }
+}
+
+/// SCH-5. `@` is the rule that isn't evaluated. The last record fails whatever that rule would say.
+#[test]
+fn an_unevaluated_rule_refuses_nothing_wherever_it_stands() {
+    let table = r#"
+        {"not":{@},"maxLength":1} | "a" | "ab"
+        {"not":{"not":{@,"maxLength":1}}} | "a" | "ab"
+        {"oneOf":[{@},{@},{"minLength":2},{"minLength":3}]} | "ab" | "abc"
+        {"if":{@},"then":{"const":"a"},"else":{"const":"b"}} | "a" | "c"
+        {"if":{@},"then":{"const":"a"},"else":{"const":"b"}} | "b" | "c"
+        {"contains":{@},"maxContains":1} | ["a","b"] | []
+        {"not":{"propertyNames":{@}}} | {"a":1} | {}
+        {"if":{"properties":{"a":{@}}},"unevaluatedProperties":false} | {"a":"x"} | {"b":"x"}
+        {"patternProperties":{"a(?=b)":false},"additionalProperties":false,"required":["c"]} | {"c":1} | {}
+        {"$ref":"https://json-schema.org/schema","unevaluatedProperties":false,"type":"object"} | {"title":""} | 1
+    "#;
+    for rule in [
+        r#""pattern":"a(?=b)""#,
+        r#""format":"date""#,
+        r#""$ref":"https://json-schema.org/schema""#,
+    ] {
+        for [text, good, bad] in rows(table) {
+            let schema = latest(&text.replace('@', rule));
+            assert_eq!(misfit(&schema, good), "", "{text} {rule}");
+            assert_ne!(misfit(&schema, bad), "", "{text} {rule}");
+            assert_eq!(schema.unchecked().len(), 1, "{text} {rule}");
+        }
     }
 }
 
