@@ -199,16 +199,23 @@ impl Inspection {
                 .schema()
                 .ok_or_else(|| unchecked("it doesn't parse, or exceeds the broker's memory for schemas"))
         };
-        let subject = match check.strategy {
-            SubjectStrategy::Topic => Some(Cow::Borrowed(of_topic)),
-            SubjectStrategy::Record => schema()?.record_name(payload).map(Cow::Owned),
-            SubjectStrategy::TopicRecord => schema()?
-                .record_name(payload)
-                .map(|name| Cow::Owned(format!("{}-{name}", self.topic))),
+        let of_record = |prefix: &str| {
+            schema().map(|schema| {
+                let mut subjects = schema
+                    .record_names(payload)
+                    .into_iter()
+                    .map(|name| format!("{prefix}{name}"));
+                subjects
+                    .find(|subject| registered.is_version_of(subject))
+                    .map(Cow::Owned)
+            })
         };
-        let subject = subject
-            .filter(|subject| registered.is_version_of(subject))
-            .ok_or_else(|| outside(Reason::WrongSubject, "schema"))?;
+        let subject = match check.strategy {
+            SubjectStrategy::Topic => registered.is_version_of(of_topic).then_some(Cow::Borrowed(of_topic)),
+            SubjectStrategy::Record => of_record("")?,
+            SubjectStrategy::TopicRecord => of_record(&format!("{}-", self.topic))?,
+        };
+        let subject = subject.ok_or_else(|| outside(Reason::WrongSubject, "schema"))?;
         if check.reads_content
             && let Err(misfit) = schema()?.check(payload)
         {

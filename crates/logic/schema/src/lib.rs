@@ -18,4 +18,4 @@ mod schema;
 
 pub use findings::{Finding, InvalidSchema, Misfit, Verdict};
 pub use format::{Format, Import, Origin, parse};
-pub use schema::Schema;
+pub use schema::{MapEntries, Schema};

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::fmt::Debug;
+use std::sync::Arc;
 
 use crate::framing::Payload;
 use crate::{Finding, Format, Misfit, Verdict};
@@ -35,8 +36,9 @@ pub trait Schema: Any + Debug + Send + Sync {
     /// Whether a consumer with this schema can read records that were written with `writer`.
     fn can_read(&self, writer: &dyn Schema) -> Verdict;
 
-    /// The full name of the record's type, for the strategies that name a subject after it.
-    fn record_name(&self, payload: Payload<'_>) -> Option<String>;
+    /// The full name of the record's type, for the strategies that name a subject after it. There are two if a
+    /// message index has two meanings.
+    fn record_names(&self, payload: Payload<'_>) -> Vec<String>;
 
     /// Checks that the bytes decode in full, as Java's deserializer needs them.
     fn check(&self, payload: Payload<'_>) -> Result<(), Misfit>;
@@ -46,6 +48,30 @@ pub trait Schema: Any + Debug + Send + Sync {
 
     /// Turns plain JSON into the bytes that follow the id. `message` names a Protobuf message other than the first.
     fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Misfit>;
+
+    /// Why some consumers can't read what [`Schema::encode`] writes for this message.
+    fn caution(&self, _message: Option<&str>) -> Option<String> {
+        None
+    }
+
+    /// The same schema with one meaning for each message index, if the format has such indexes.
+    fn with_map_entries(&self, _entries: MapEntries) -> Option<Arc<dyn Schema>> {
+        None
+    }
+}
+
+/// Whether the hidden messages of Protobuf's maps count in a record's message index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MapEntries {
+    /// As in Confluent's serializer for Python.
+    Counted,
+    /// As in that for Java.
+    Skipped,
+}
+
+impl MapEntries {
+    /// The client property with which the user chooses.
+    pub const PROPERTY: &str = "schema.registry.protobuf.map.entries";
 }
 
 /// Calls `compare` with the writer's schema if that has the reader's format.

@@ -58,8 +58,8 @@ impl Schema for Avro {
         in_same_format(writer, |writer| compatibility::compare(self, writer))
     }
 
-    fn record_name(&self, _: Payload<'_>) -> Option<String> {
-        self.types[self.root].name.as_ref().map(ToString::to_string)
+    fn record_names(&self, _: Payload<'_>) -> Vec<String> {
+        self.types[self.root].name.iter().map(ToString::to_string).collect()
     }
 
     fn check(&self, payload: Payload<'_>) -> Result<(), Misfit> {

@@ -83,8 +83,8 @@ impl Schema for JsonSchema {
         })
     }
 
-    fn record_name(&self, _: Payload<'_>) -> Option<String> {
-        self.title.clone()
+    fn record_names(&self, _: Payload<'_>) -> Vec<String> {
+        Vec::from_iter(self.title.clone())
     }
 
     fn check(&self, payload: Payload<'_>) -> Result<(), Misfit> {

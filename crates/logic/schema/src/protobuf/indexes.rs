@@ -1,10 +1,14 @@
 //! Which message of a file a record holds: a count, and then the message's place at each level of nesting. All are
 //! zigzag varints. The count 0 is short for the first message.
+//!
+//! A map declares a hidden nested message, its entry. Serializers that work from a descriptor count it, and Java's
+//! doesn't. So the indexes of a message that follows a map can name two messages, and only the user knows which.
 
 use prost::encoding::{decode_varint, encode_varint};
 use prost_reflect::MessageDescriptor;
 
 use super::layout::{Layout, Layouts};
+use crate::MapEntries;
 use crate::framing::Payload;
 
 /// Where a writer has the entries of maps among the nested messages. Registries reorder them when they print a text.
@@ -16,7 +20,7 @@ enum Maps {
 }
 
 /// The messages of a file, or those inside a message.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Messages {
     /// The place in [`Layouts`] and the nested messages of each message that isn't the entry of a map.
     declared: Vec<(usize, Messages)>,
@@ -47,10 +51,12 @@ impl Messages {
         &self,
         layouts: &'l Layouts,
         payload: Payload<'a>,
+        entries: Option<MapEntries>,
     ) -> impl Iterator<Item = (&'l Layout, &'a [u8])> {
         let mut previous = None;
         [Maps::AsStored, Maps::Last, Maps::First]
             .into_iter()
+            .filter(move |maps| entries != Some(MapEntries::Skipped) || matches!(maps, Maps::Last))
             .filter_map(move |maps| {
                 let Payload {
                     mut header_rest,
@@ -80,16 +86,17 @@ impl Messages {
     }
 }
 
-pub(super) fn write(message: &MessageDescriptor) -> Vec<u8> {
-    // The path alternates between the number of a descriptor's field and a place in that field.
-    let places = Vec::from_iter(
-        message
-            .path()
-            .iter()
-            .skip(1)
-            .step_by(2)
-            .map(|place| u64::from(place.unsigned_abs())),
-    );
+pub(super) fn write(message: &MessageDescriptor, entries: MapEntries) -> Vec<u8> {
+    let mut places = Vec::new();
+    for inner in std::iter::successors(Some(message.clone()), MessageDescriptor::parent_message) {
+        let siblings = match inner.parent_message() {
+            Some(outer) => Vec::from_iter(outer.child_messages()),
+            None => Vec::from_iter(inner.parent_file().messages()),
+        };
+        let before = siblings.iter().take_while(|sibling| **sibling != inner);
+        let counted = before.filter(|sibling| entries == MapEntries::Counted || !sibling.is_map_entry());
+        places.insert(0, counted.count() as u64);
+    }
     if places == [0] {
         return vec![0];
     }

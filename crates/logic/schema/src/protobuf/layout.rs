@@ -7,13 +7,13 @@ use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::{DescriptorPool, FileDescriptor, Kind, MessageDescriptor};
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Layouts {
     all: Vec<Layout>,
     places: BTreeMap<String, usize>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Layout {
     pub(super) message: MessageDescriptor,
     /// The fields and extensions, sorted by number.
@@ -23,7 +23,7 @@ pub(super) struct Layout {
     pub(super) implicit: Vec<u32>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Field {
     pub(super) name: String,
     pub(super) number: u32,

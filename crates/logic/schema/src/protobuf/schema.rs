@@ -1,7 +1,9 @@
 //! A parsed `.proto` file as a [`Schema`].
 
+use std::sync::Arc;
+
 use prost_reflect::prost_types::FileDescriptorProto;
-use prost_reflect::{DescriptorPool, FileDescriptor};
+use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
 
 use super::indexes::Messages;
 use super::layout::{Layout, Layouts};
@@ -9,15 +11,17 @@ use super::link::Linker;
 use super::{compatibility, decode, descriptor, encode, indexes, normalize, options, print, wire};
 use crate::framing::Payload;
 use crate::schema::in_same_format;
-use crate::{Format, Import, InvalidSchema, Misfit, Origin, Schema, Verdict};
+use crate::{Format, Import, InvalidSchema, MapEntries, Misfit, Origin, Schema, Verdict};
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Protobuf {
     /// The file with its type names and options as they were written.
     written: FileDescriptorProto,
     linked: FileDescriptor,
     layouts: Layouts,
     messages: Messages,
+    /// `None` unless the user has said how the records' writers count.
+    entries: Option<MapEntries>,
 }
 
 impl Protobuf {
@@ -33,6 +37,7 @@ impl Protobuf {
                 linked,
                 layouts,
                 messages,
+                entries: None,
             })
         };
         let Some(bytes) = descriptor::from_base64(text) else {
@@ -56,7 +61,7 @@ impl Protobuf {
     /// The record's message and its bytes, if these fit.
     fn indexed<'a>(&self, payload: Payload<'a>) -> Result<(&Layout, &'a [u8]), Misfit> {
         let mut first_misfit = None;
-        for (layout, bytes) in self.messages.read(&self.layouts, payload) {
+        for (layout, bytes) in self.messages.read(&self.layouts, payload, self.entries) {
             match wire::check(&self.layouts, layout, bytes) {
                 Ok(()) => return Ok((layout, bytes)),
                 Err(misfit) => first_misfit = first_misfit.or(Some(misfit)),
@@ -72,6 +77,24 @@ impl Protobuf {
             && wire::check(&self.layouts, first, payload.bytes).is_ok();
         fits.then_some((first, payload.bytes))
     }
+
+    /// The other message that Java takes the record for, unless the user has said how to count.
+    fn rival(&self, message: &MessageDescriptor, payload: Payload<'_>) -> Option<&Layout> {
+        let (in_java, _) = self
+            .messages
+            .read(&self.layouts, payload, Some(MapEntries::Skipped))
+            .next()?;
+        (self.entries.is_none() && in_java.message != *message).then_some(in_java)
+    }
+}
+
+fn two_meanings(message: &MessageDescriptor, in_java: &str) -> String {
+    format!(
+        "the message index means {} if the entries of maps are counted, as in Python, and {in_java} if they are \
+         skipped, as in Java; set the client property {} to `counted` or `skipped`",
+        message.full_name(),
+        MapEntries::PROPERTY
+    )
 }
 
 impl Schema for Protobuf {
@@ -99,14 +122,18 @@ impl Schema for Protobuf {
         })
     }
 
-    fn record_name(&self, payload: Payload<'_>) -> Option<String> {
-        let indexed = self
-            .messages
-            .read(&self.layouts, payload)
-            .next()
-            .map(|(layout, _)| layout);
-        let layout = indexed.or_else(|| self.messages.first(&self.layouts))?;
-        Some(layout.message.full_name().to_owned())
+    fn record_names(&self, payload: Payload<'_>) -> Vec<String> {
+        let name = |layout: &Layout| layout.message.full_name().to_owned();
+        let indexed = self.messages.read(&self.layouts, payload, self.entries).next();
+        let likeliest = indexed
+            .map(|(layout, _)| layout)
+            .or_else(|| self.messages.first(&self.layouts));
+        // Otherwise a record could pass the check of its subject as one type, and that of its content as the other.
+        let rival = indexed.and_then(|(layout, bytes)| {
+            self.rival(&layout.message, payload)
+                .filter(|rival| wire::check(&self.layouts, rival, bytes).is_ok())
+        });
+        likeliest.into_iter().chain(rival).map(name).collect()
     }
 
     fn check(&self, payload: Payload<'_>) -> Result<(), Misfit> {
@@ -125,6 +152,11 @@ impl Schema for Protobuf {
         let (message, bytes) = self
             .indexed(payload)
             .or_else(|misfit| self.unindexed(payload).ok_or(misfit))?;
+        if let Some(rival) = self.rival(&message.message, payload)
+            && wire::check(&self.layouts, rival, bytes).is_ok()
+        {
+            return Err(wire::misfit(two_meanings(&message.message, rival.message.full_name())));
+        }
         decode::to_json(&self.layouts, message, bytes)
     }
 
@@ -133,6 +165,25 @@ impl Schema for Protobuf {
         let bytes = encode::from_json(&message, json)?;
         let layout = self.layouts.named(message.full_name());
         layout.map_or(Ok(()), |layout| wire::check(&self.layouts, layout, &bytes))?;
-        Ok([indexes::write(&message), bytes].concat())
+        let indexes = indexes::write(&message, self.entries.unwrap_or(MapEntries::Counted));
+        // Java keeps values of the wrong type as unknown fields, so it reads even bytes that don't fit the rival.
+        match self.rival(&message, Payload::after_prefix(&indexes)) {
+            Some(rival) => Err(wire::misfit(two_meanings(&message, rival.message.full_name()))),
+            None => Ok([indexes, bytes].concat()),
+        }
+    }
+
+    fn caution(&self, message: Option<&str>) -> Option<String> {
+        let message = encode::choose(&self.linked, message).ok()?;
+        let [counted, skipped] = [MapEntries::Counted, MapEntries::Skipped].map(|it| indexes::write(&message, it));
+        let is_written = self.rival(&message, Payload::after_prefix(&counted)).is_none();
+        (self.entries.is_none() && counted != skipped && is_written).then(|| two_meanings(&message, "nothing"))
+    }
+
+    fn with_map_entries(&self, entries: MapEntries) -> Option<Arc<dyn Schema>> {
+        Some(Arc::new(Self {
+            entries: Some(entries),
+            ..self.clone()
+        }))
     }
 }

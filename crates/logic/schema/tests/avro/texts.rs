@@ -101,7 +101,7 @@ fn a_referenced_type_is_printed_by_name_even_if_the_client_inlines_it() {
     for written in ["'shop.Item'", "{'type':'shop.Item'}", &item] {
         let schema = schema::parse(Format::Avro, &order(written), &imports, Origin::New).unwrap();
         assert_eq!(schema.text(), order("'shop.Item'"));
-        assert_eq!(schema.record_name(Payload::after_prefix(&[])).unwrap(), "Order");
+        assert_eq!(schema.record_names(Payload::after_prefix(&[])), ["Order"]);
         assert_eq!(decode(&*schema, &[2, 14]), Ok(json("{'item':{'n':7}}")));
     }
     let other = order(&item.replace("int", "long"));

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use http_client::{Request, StatusCode, header};
 use parking_lot::Mutex;
+use schema::MapEntries;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -76,6 +77,15 @@ impl Registry {
     pub fn named_url(&self) -> Option<String> {
         let (addresses, _) = addresses_in(self.connection.registry_properties().get(URL)?).ok()?;
         Some(addresses.join(","))
+    }
+
+    pub(super) fn map_entries(&self) -> Result<Option<MapEntries>> {
+        match self.connection.registry_properties().get(MapEntries::PROPERTY) {
+            None => Ok(None),
+            Some("counted") => Ok(Some(MapEntries::Counted)),
+            Some("skipped") => Ok(Some(MapEntries::Skipped)),
+            Some(other) => bail!("{} must be `counted` or `skipped`, not {other:?}", MapEntries::PROPERTY),
+        }
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {

@@ -283,7 +283,7 @@ impl Registry {
                 );
             }
         }
-        let text = definition.schema.clone();
+        let (text, entries) = (definition.schema.clone(), self.map_entries()?);
         let parse = move || {
             let imports = Vec::from_iter(
                 imports
@@ -291,6 +291,7 @@ impl Registry {
                     .map(|(name, text): &(String, String)| Import { name, text }),
             );
             schema::parse(format, &text, &imports, origin)
+                .map(|schema| entries.and_then(|it| schema.with_map_entries(it)).unwrap_or(schema))
         };
         Ok((
             tokio::task::spawn_blocking(parse).await??,

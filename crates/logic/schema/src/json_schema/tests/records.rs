@@ -125,7 +125,7 @@ fn texts_keep_their_order_and_digits() {
         schema.normalized(),
         r#"{"a":[2,{"a":{},"b":[]}],"maximum":1.50,"title":"Café \""}"#
     );
-    assert_eq!(schema.record_name(Payload::after_prefix(b"")).unwrap(), "Café \"");
+    assert_eq!(schema.record_names(Payload::after_prefix(b"")), ["Café \""]);
     let bytes = schema
         .encode("{\"b\": 123456789012345678901234567890,\n\"a\": 1}", None)
         .unwrap();

@@ -1,6 +1,7 @@
 //! Checking, decoding and encoding.
 
 use super::support::schema;
+use crate::MapEntries;
 use crate::framing::Payload;
 
 const ORDER: &str = "package p;
@@ -96,7 +97,7 @@ fn indexes_choose_the_message_in_the_prefix_or_the_header() {
     };
     for stored in [order.text(), order.normalized()].map(|text| schema(&text)) {
         for payload in [Payload::after_prefix(&bytes), in_header] {
-            assert_eq!(stored.record_name(payload).unwrap(), "p.Item.Part");
+            assert_eq!(stored.record_names(payload), ["p.Item.Part"]);
             assert_eq!(stored.decode(payload).unwrap(), r#"{"ok":true}"#);
         }
     }
@@ -155,9 +156,58 @@ fn a_writer_may_have_its_maps_before_or_after_the_nested_messages() {
     for (writer, stored) in texts.iter().zip(texts.iter().rev()) {
         for (message, json) in [("O.A", r#"{"a":"x"}"#), ("O.B", r#"{"b":true}"#)] {
             assert_eq!(
-                decoded(stored, &schema(writer).encode(json, Some(message)).unwrap()),
+                decoded(
+                    stored,
+                    &schema(writer)
+                        .with_map_entries(MapEntries::Counted)
+                        .unwrap()
+                        .encode(json, Some(message))
+                        .unwrap()
+                ),
                 json
             );
         }
     }
+}
+
+#[test]
+fn a_record_is_not_named_as_a_type_that_it_does_not_fit() {
+    let outer =
+        schema("message O { map<string, string> m = 1; message A { string s = 1; } message B { int32 n = 1; } }");
+    assert_eq!(
+        outer.record_names(Payload::after_prefix(b"\x04\0\x02\x0a\x01x")),
+        ["O.A"]
+    );
+}
+
+#[test]
+fn an_index_with_two_meanings_is_never_guessed() {
+    let unsure = schema(
+        "message Account { map<string, string> labels = 1;
+         message Deposit { int64 deposited = 1; } message Withdrawal { int64 withdrawn = 1; } }",
+    );
+    let (deposit, withdrawal) = ("Account.Deposit", "Account.Withdrawal");
+    let record = Payload::after_prefix(b"\x04\0\x02\x08\x64");
+    for (entries, message, json) in [
+        (MapEntries::Counted, deposit, r#"{"deposited":100}"#),
+        (MapEntries::Skipped, withdrawal, r#"{"withdrawn":100}"#),
+    ] {
+        let sure = unsure.with_map_entries(entries).unwrap();
+        assert_eq!(sure.decode(record).unwrap(), json);
+        assert_eq!(sure.encode(json, Some(message)).unwrap(), record.bytes);
+        assert_eq!(sure.caution(Some(message)), None);
+    }
+    assert_eq!(unsure.check(record), Ok(()));
+    assert_eq!(unsure.record_names(record), [deposit, withdrawal]);
+    let refusal = unsure.decode(record).unwrap_err();
+    assert!(refusal.problem.contains(deposit) && refusal.problem.contains(withdrawal));
+    assert_eq!(unsure.encode("{}", Some(deposit)), Err(refusal));
+
+    // The first and the last index have only one meaning.
+    assert_eq!(
+        unsure.decode(Payload::after_prefix(b"\x04\0\0")).unwrap(),
+        r#"{"deposited":0}"#
+    );
+    assert_eq!(unsure.encode("{}", Some(withdrawal)).unwrap(), b"\x04\0\x04");
+    assert!(unsure.caution(Some(withdrawal)).is_some() && unsure.caution(None).is_none());
 }
