@@ -2,10 +2,12 @@
 //!
 //! * `settings`: the properties. `route`: the addresses, and the login that goes to them.
 //! * `registry`: one request. `subjects`: the requests of the API.
-//! * `decoder`: records as JSON, with a cache of schemas. `listing`: a schema in lines, and the difference of two.
+//! * `decoder`: records as JSON, with a cache of schemas. `encoder`: the reverse.
+//! * `listing`: a schema in lines, and the difference of two.
 //! * `misfits`: the records that Klamm's brokers have found not to fit.
 
 mod decoder;
+mod encoder;
 mod listing;
 mod misfits;
 mod registry;
@@ -16,6 +18,7 @@ mod subjects;
 mod tests;
 
 pub use decoder::{Decoded, Decoder, Framed};
+pub use encoder::Encoder;
 pub use listing::{Change, difference, lines_of};
 pub use misfits::{RecentMisfit, recent_misfits};
 pub use registry::{Registry, RegistryError};

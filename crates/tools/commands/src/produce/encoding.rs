@@ -1,14 +1,10 @@
 //! `--schema` and `--key-schema`: turn JSON into the bytes that a serializer would write.
 
-use std::sync::Arc;
-
 use admin::connection::Connection;
-use admin::schemas::{Registry, RegistryError};
-use anyhow::{Context as _, Result, anyhow, ensure};
+use admin::schemas::{Encoder, Registry, RegistryError};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
-use schema::framing::with_prefix;
-use schema::{Origin, Schema};
-use serde_json::Value;
+use terminal::output::note;
 use terminal::registry_option::RegistryOption;
 use types::shell;
 
@@ -37,14 +33,6 @@ pub(super) struct Encoding {
     values: Option<Encoder>,
 }
 
-#[derive(Debug)]
-struct Encoder {
-    /// The subject and the version, for errors.
-    title: String,
-    id: i32,
-    schema: Arc<dyn Schema>,
-}
-
 impl Encoding {
     /// Fetches the schemas.
     pub(super) async fn start(&mut self, connection: &Connection, topic: &str) -> Result<()> {
@@ -54,10 +42,10 @@ impl Encoding {
         );
         let registry = Registry::of(&self.registry.applied_to(connection)?);
         if let Some(choice) = &self.key_schema {
-            self.keys = Some(Encoder::fetch(&registry, choice, &format!("{topic}-key")).await?);
+            self.keys = Some(fetch(&registry, choice, &format!("{topic}-key"), self.key_message.as_deref()).await?);
         }
         if let Some(choice) = &self.schema {
-            self.values = Some(Encoder::fetch(&registry, choice, &format!("{topic}-value")).await?);
+            self.values = Some(fetch(&registry, choice, &format!("{topic}-value"), self.message.as_deref()).await?);
         }
         Ok(())
     }
@@ -69,52 +57,30 @@ impl Encoding {
                 return Ok(None);
             }
             let json = str::from_utf8(value).context("the value isn't UTF-8")?;
-            *value = encoder.encode("value", json, self.message.as_deref())?;
+            *value = encoder.value(json, self.message.as_deref())?;
         }
         if let Some((encoder, key)) = self.keys.as_ref().zip(record.key.as_mut()) {
             let text = str::from_utf8(key).context("the key isn't UTF-8")?;
-            let encode = |json: &str| encoder.encode("key", json, self.key_message.as_deref());
-            *key = match encode(text) {
-                Err(error) if !text.starts_with(['{', '[', '"']) => {
-                    encode(&Value::from(text).to_string()).map_err(|_| error)?
-                }
-                encoded => encoded?,
-            };
+            *key = encoder.key(text, self.key_message.as_deref())?;
         }
         Ok(Some(record))
     }
 }
 
-impl Encoder {
-    async fn fetch(registry: &Registry, choice: &str, usual_subject: &str) -> Result<Self> {
-        let (subject, version) = subject_and_version(choice);
-        let subject = if subject.is_empty() { usual_subject } else { subject };
-        let found =
-            registry
-                .version(subject, version)
-                .await
-                .map_err(|error| match RegistryError::status_of(&error) {
-                    Some(404) => anyhow!(
-                        "{error}\n`klamm schema register {} FILE` adds a version",
-                        shell::name(subject)
-                    ),
-                    _ => error,
-                })?;
-        let title = format!("version {} of {subject}", found.version);
-        let (schema, _) = registry
-            .parse(&found.definition, Origin::Stored)
-            .await
-            .with_context(|| title.clone())?;
-        Ok(Self {
-            title,
-            id: found.id,
-            schema,
-        })
+async fn fetch(registry: &Registry, choice: &str, usual_subject: &str, message: Option<&str>) -> Result<Encoder> {
+    let (subject, version) = subject_and_version(choice);
+    let subject = if subject.is_empty() { usual_subject } else { subject };
+    let encoder = match Encoder::fetch(registry, subject, version).await {
+        Err(error) if RegistryError::status_of(&error) == Some(404) => {
+            bail!(
+                "{error:#}\n`klamm schema register {} FILE` adds a version",
+                shell::name(subject)
+            )
+        }
+        encoder => encoder?,
+    };
+    if let Some(caution) = encoder.caution(message) {
+        note(&format!("warning: {caution}"));
     }
-
-    fn encode(&self, part: &str, json: &str, message: Option<&str>) -> Result<Vec<u8>> {
-        let encoded = self.schema.encode(json.trim_start_matches('\u{feff}'), message);
-        let encoded = encoded.with_context(|| format!("the {part} doesn't fit {}", self.title))?;
-        Ok(with_prefix(self.id, &encoded))
-    }
+    Ok(encoder)
 }
