@@ -7,6 +7,7 @@
 //! call is limited ([`limits`]).
 
 mod avro;
+mod example;
 mod findings;
 mod format;
 pub mod framing;

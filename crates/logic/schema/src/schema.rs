@@ -49,6 +49,9 @@ pub trait Schema: Any + Debug + Send + Sync {
     /// Turns plain JSON into the bytes that follow the id. `message` names a Protobuf message other than the first.
     fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Misfit>;
 
+    /// A record to start from, as indented JSON for [`Schema::encode`]. It can miss intricate rules of a JSON Schema.
+    fn example(&self, message: Option<&str>) -> Option<String>;
+
     /// Why some consumers can't read what [`Schema::encode`] writes for this message.
     fn caution(&self, _message: Option<&str>) -> Option<String> {
         None

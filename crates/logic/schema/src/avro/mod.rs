@@ -6,6 +6,7 @@
 mod compatibility;
 mod decimal;
 mod defaults;
+mod example;
 mod from_json;
 mod java_json;
 mod logical;

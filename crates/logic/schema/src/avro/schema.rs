@@ -4,7 +4,8 @@ use super::parser::Parser;
 use super::printer::{self, Order};
 use super::to_json::JsonText;
 use super::types::{Id, Type};
-use super::{compatibility, defaults, from_json, reader};
+use super::{compatibility, defaults, example, from_json, reader};
+use crate::example::Trail;
 use crate::framing::Payload;
 use crate::schema::in_same_format;
 use crate::{Format, Import, InvalidSchema, Misfit, Origin, Schema, Verdict};
@@ -69,6 +70,10 @@ impl Schema for Avro {
     fn decode(&self, payload: Payload<'_>) -> Result<String, Misfit> {
         let json = reader::read(&self.types, self.root, payload.bytes, JsonText::default());
         json.map(JsonText::finish).map_err(|misfit| *misfit)
+    }
+
+    fn example(&self, _: Option<&str>) -> Option<String> {
+        serde_json::to_string_pretty(&example::value(&self.types, self.root, &mut Trail::default())?).ok()
     }
 
     fn encode(&self, json: &str, _: Option<&str>) -> Result<Vec<u8>, Misfit> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
+use super::example::hint;
 use super::graph::{ANYTHING, Bound, Graph, Id, Items, NOTHING, Properties, Rule};
 use super::pattern::Pattern;
 use super::pattern_syntax::Unparsed;
@@ -129,8 +130,9 @@ pub(super) fn compile(
         is_strict: false,
         work,
     };
-    let root = compiler.id(root);
+    let (root, mut hints) = (compiler.id(root), BTreeMap::new());
     while let Some((id, schema, name)) = compiler.open.pop() {
+        hints.extend(hint(schema).map(|value| (id, value)));
         compiler.name = name;
         compiler.is_strict = origin == Origin::New && !compiler.references.resource_of(schema).is_imported;
         compiler.rules[id] = compiler.schema(id, schema)?;
@@ -138,6 +140,7 @@ pub(super) fn compile(
     let mut graph = Graph {
         rules: compiler.rules,
         root,
+        hints,
         ignored: compiler.ignored,
         unchecked: compiler.unchecked,
     };

@@ -25,6 +25,8 @@ pub(super) struct Graph {
     pub(super) ignored: Vec<Types>,
     /// What a check doesn't evaluate.
     pub(super) unchecked: Vec<Finding>,
+    /// The values that schemas suggest for an example.
+    pub(super) hints: BTreeMap<Id, Value>,
 }
 
 #[derive(Debug)]

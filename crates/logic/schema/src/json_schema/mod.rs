@@ -7,6 +7,7 @@
 mod changes;
 mod compare;
 mod compile;
+mod example;
 mod graph;
 mod parsed;
 mod pattern;

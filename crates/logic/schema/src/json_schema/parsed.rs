@@ -3,7 +3,7 @@
 use super::compile::{NOT_CHECKABLE, compile};
 use super::graph::Graph;
 use super::work::{COMPARE_STEPS_MAX, COMPILE_STEPS_MAX, STEP_BYTES, Work, check_steps_max};
-use super::{proof, text, validate};
+use super::{example, proof, text, validate};
 use crate::framing::Payload;
 use crate::limits::{DECODED_BYTES_MAX, DEPTH_MAX};
 use crate::schema::in_same_format;
@@ -101,6 +101,10 @@ impl Schema for JsonSchema {
     fn decode(&self, payload: Payload<'_>) -> Result<String, Misfit> {
         check_size(payload.bytes)?;
         text::compact(payload.bytes).map_err(whole)
+    }
+
+    fn example(&self, _: Option<&str>) -> Option<String> {
+        serde_json::to_string_pretty(&example::record(&self.graph)?).ok()
     }
 
     fn encode(&self, json: &str, _: Option<&str>) -> Result<Vec<u8>, Misfit> {

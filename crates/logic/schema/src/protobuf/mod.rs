@@ -8,6 +8,7 @@ mod compatibility;
 mod decode;
 mod descriptor;
 mod encode;
+mod example;
 mod indexes;
 mod layout;
 mod link;

@@ -8,7 +8,8 @@ use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
 use super::indexes::Messages;
 use super::layout::{Layout, Layouts};
 use super::link::Linker;
-use super::{compatibility, decode, descriptor, encode, indexes, normalize, options, print, wire};
+use super::{compatibility, decode, descriptor, encode, example, indexes, normalize, options, print, wire};
+use crate::example::Trail;
 use crate::framing::Payload;
 use crate::schema::in_same_format;
 use crate::{Format, Import, InvalidSchema, MapEntries, Misfit, Origin, Schema, Verdict};
@@ -171,6 +172,13 @@ impl Schema for Protobuf {
             Some(rival) => Err(wire::misfit(two_meanings(&message, rival.message.full_name()))),
             None => Ok([indexes, bytes].concat()),
         }
+    }
+
+    fn example(&self, message: Option<&str>) -> Option<String> {
+        let layout = self
+            .layouts
+            .named(encode::choose(&self.linked, message).ok()?.full_name())?;
+        serde_json::to_string_pretty(&example::message(&self.layouts, layout, &mut Trail::default())?).ok()
     }
 
     fn caution(&self, message: Option<&str>) -> Option<String> {

@@ -45,6 +45,7 @@ pub(crate) fn read_schema(input: &[u8]) -> bool {
         itself.breaks.iter().all(|found| found.kind == "NOT_COMPARABLE"),
         "{itself:?}"
     );
+    schema.example(None);
     schema.can_read(&**EXAMPLE);
     EXAMPLE.can_read(&*schema);
     schema.check(Payload::after_prefix(RECORD.as_bytes())).is_ok() || itself.warnings.is_empty()

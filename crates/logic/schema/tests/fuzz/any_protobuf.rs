@@ -44,6 +44,7 @@ pub(crate) fn read_schema(input: &[u8]) -> bool {
     let stored = parse(&schema.text()).expect("the printed text parses");
     assert_eq!(stored.normalized(), schema.normalized());
     assert_eq!(stored.can_read(&*schema).breaks, []);
+    schema.example(None);
     schema.serialized().is_some()
 }
 

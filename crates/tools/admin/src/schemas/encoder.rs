@@ -48,6 +48,11 @@ impl Encoder {
         }
     }
 
+    /// A record to start from, as indented JSON.
+    pub fn example(&self, message: Option<&str>) -> Option<String> {
+        self.schema.example(message)
+    }
+
     /// Why some consumers can't read this message.
     pub fn caution(&self, message: Option<&str>) -> Option<String> {
         self.schema.caution(message)
