@@ -50,8 +50,41 @@ pub struct Import<'a> {
 pub enum Origin {
     /// A client wants to register it. All rules of the format apply.
     New,
+    /// Like a new one, but it follows a version with flaws that other registries accept.
+    Successor {
+        /// Whether names may have other characters, such as hyphens.
+        any_names: bool,
+        /// Whether Avro's defaults needn't fit their fields.
+        any_defaults: bool,
+    },
     /// A registry has accepted it, perhaps by looser rules. It needs only what reading its records needs.
     Stored,
+}
+
+impl Origin {
+    /// All origins. Each comes before those that accept more.
+    pub const ALL: [Self; 5] = [
+        Self::New,
+        Self::successor(true, false),
+        Self::successor(false, true),
+        Self::successor(true, true),
+        Self::Stored,
+    ];
+
+    const fn successor(any_names: bool, any_defaults: bool) -> Self {
+        Self::Successor {
+            any_names,
+            any_defaults,
+        }
+    }
+
+    pub(crate) fn allows_any_names(self) -> bool {
+        matches!(self, Self::Stored | Self::Successor { any_names: true, .. })
+    }
+
+    pub(crate) fn allows_any_defaults(self) -> bool {
+        matches!(self, Self::Stored | Self::Successor { any_defaults: true, .. })
+    }
 }
 
 /// Parses a schema. `imports` has all schemas that it refers to, also indirectly, each after those that it needs.
@@ -61,7 +94,7 @@ pub fn parse(
     imports: &[Import<'_>],
     origin: Origin,
 ) -> Result<Arc<dyn Schema>, InvalidSchema> {
-    let bytes_max = if origin == Origin::New {
+    let bytes_max = if origin != Origin::Stored {
         SCHEMA_BYTES_MAX
     } else {
         IMPORT_BYTES_MAX

@@ -35,6 +35,7 @@ pub(super) struct Parser {
     pub types: Vec<Type>,
     ids: BTreeMap<Name, Id>,
     is_strict: bool,
+    any_names: bool,
 }
 
 impl Parser {
@@ -43,12 +44,14 @@ impl Parser {
             types: PRIMITIVES.map(Type::of).into(),
             ids: BTreeMap::new(),
             is_strict: false,
+            any_names: true,
         }
     }
 
     /// Adds the types of a text, and returns the outermost.
     pub(super) fn add(&mut self, text: &str, origin: Origin) -> Result<Id, String> {
-        self.is_strict = origin == Origin::New;
+        self.is_strict = origin != Origin::Stored;
+        self.any_names = origin.allows_any_names();
         self.any(&java_json::read(text)?, &Arc::default())
     }
 
@@ -293,7 +296,7 @@ impl Parser {
 
     fn check_name(&self, name: &str) -> Result<(), String> {
         let starts_well = short(name)?.starts_with(|first: char| first.is_alphabetic() || first == '_');
-        if !self.is_strict || starts_well && name.chars().all(|next| next.is_alphanumeric() || next == '_') {
+        if self.any_names || starts_well && name.chars().all(|next| next.is_alphanumeric() || next == '_') {
             return Ok(());
         }
         Err(format!(

@@ -29,7 +29,7 @@ impl Avro {
         let first_own = parser.types.len();
         let root = parser.add(text, origin).map_err(InvalidSchema)?;
         let types = parser.finish().map_err(InvalidSchema)?;
-        if origin == Origin::New {
+        if !origin.allows_any_defaults() {
             defaults::check(&types, first_own).map_err(InvalidSchema)?;
         }
         let text = printer::print(&types, root, &imported, Order::AsWritten).map_err(InvalidSchema)?;

@@ -134,7 +134,7 @@ pub(super) fn compile(
     while let Some((id, schema, name)) = compiler.open.pop() {
         hints.extend(hint(schema).map(|value| (id, value)));
         compiler.name = name;
-        compiler.is_strict = origin == Origin::New && !compiler.references.resource_of(schema).is_imported;
+        compiler.is_strict = origin != Origin::Stored && !compiler.references.resource_of(schema).is_imported;
         compiler.rules[id] = compiler.schema(id, schema)?;
     }
     let mut graph = Graph {

@@ -54,7 +54,11 @@ impl Linker {
         imports: &[Import<'_>],
         origin: Origin,
     ) -> Result<(FileDescriptorProto, FileDescriptor), InvalidSchema> {
-        let root = source::parse(text, &mut self.tokens)?;
+        let root = if origin.allows_any_names() {
+            source::parse_with_hyphens(text, &mut self.tokens)?
+        } else {
+            source::parse(text, &mut self.tokens)?
+        };
         let option_values = self.tokens.max(descriptor_bytes);
         let within = |name: &str, problem| InvalidSchema(format!("in the reference \"{name}\": {problem}"));
         let (mut needed, mut files) = (BTreeSet::from_iter(root.dependency.clone()), Vec::new());
@@ -80,8 +84,10 @@ impl Linker {
 
     fn parse_import(&mut self, text: &str) -> Result<FileDescriptorProto, InvalidSchema> {
         match descriptor::from_base64(text) {
-            Some(bytes) => source::parse(&descriptor::to_text(&bytes, &DescriptorPool::new())?, &mut self.tokens),
-            None => source::parse(text, &mut self.tokens),
+            Some(bytes) => {
+                source::parse_with_hyphens(&descriptor::to_text(&bytes, &DescriptorPool::new())?, &mut self.tokens)
+            }
+            None => source::parse_with_hyphens(text, &mut self.tokens),
         }
     }
 
@@ -97,7 +103,7 @@ impl Linker {
         }
         limit(name.len(), NAME_BYTES_MAX, "bytes in a name")?;
         self.resolve_imports(name, &mut file)?;
-        (self.is_new, self.needs_proto2_rules) = (origin == Origin::New, false);
+        (self.is_new, self.needs_proto2_rules) = (origin != Origin::Stored, false);
         (file.name, file.options) = (Some(name.to_owned()), None);
         let package = self.member("", file.package())?;
         self.strip_types(&package, &mut file.message_type, &mut file.enum_type)?;

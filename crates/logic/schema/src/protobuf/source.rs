@@ -1,8 +1,10 @@
 //! Parses the text of one file, after a pass that refuses what would exhaust the parser's stack or memory.
 
 use prost_reflect::prost_types::FileDescriptorProto;
+use prost_reflect::{ReflectMessage, Value};
 
 use crate::InvalidSchema;
+use crate::limits::SCHEMA_BYTES_MAX;
 
 /// The words and signs of a schema with its imports. The parser needs some hundred bytes for each.
 const TOKENS_MAX: usize = 1_000_000;
@@ -14,6 +16,8 @@ pub(super) const NAME_BYTES_MAX: usize = 512;
 const RANGES_WITH_OPTIONS_MAX: usize = 4;
 /// The parser writes `1e300` with all its digits, so it counts as this many tokens.
 const EXPONENT_TOKENS: usize = 30;
+/// Takes the place of a hyphen in a name while the parser runs.
+const HYPHEN: &str = "0hyphen0";
 
 pub(super) const NO_EDITIONS: &str = "Protobuf editions aren't supported; use `syntax = \"proto3\";` or \"proto2\"";
 
@@ -45,6 +49,35 @@ pub(super) fn parse(text: &str, tokens: &mut usize) -> Result<FileDescriptorProt
         source_code_info: None,
         ..file.into()
     })
+}
+
+/// Like [`parse`], but names may have hyphens, which Java's parser accepts. Connect takes such names from databases.
+pub(super) fn parse_with_hyphens(text: &str, tokens: &mut usize) -> Result<FileDescriptorProto, InvalidSchema> {
+    let before = *tokens;
+    let flaw = match parse(text, tokens) {
+        Err(flaw) if text.len() <= SCHEMA_BYTES_MAX && text.contains('-') && !text.contains(HYPHEN) => flaw,
+        parsed => return parsed,
+    };
+    let (mut rest, mut masked, mut is_in_name) = (text, String::new(), false);
+    while let Some(first) = rest.chars().next() {
+        let token;
+        (token, rest) = rest.split_at(token_length(rest).map_err(|_| flaw.clone())?);
+        is_in_name = first.is_ascii_alphabetic() || first == '_' || (is_in_name && matches!(first, '-' | '0'..='9'));
+        masked += if is_in_name && first == '-' { HYPHEN } else { token };
+    }
+    *tokens = before;
+    let mut file = parse(&masked, tokens)?.transcode_to_dynamic();
+    file.fields_mut().for_each(|(_, value)| unmask(value));
+    file.transcode_to().map_err(|_| flaw)
+}
+
+fn unmask(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = text.replace(HYPHEN, "-"),
+        Value::List(items) => items.iter_mut().for_each(unmask),
+        Value::Message(message) => message.fields_mut().for_each(|(_, value)| unmask(value)),
+        _ => {}
+    }
 }
 
 /// Copies the text as ASCII without comments. Unoptimised, the lexer takes a stack frame for each other character.

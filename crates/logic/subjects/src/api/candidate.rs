@@ -191,29 +191,31 @@ impl<'a> Call<'a> {
         if let Some(version) = with_text(&sent.schema) {
             return Ok(Match::Known(version));
         }
-        let valid = self.state.parse(sent, candidate.origin);
-        let mut newest_first = stored.all(subject).rev().filter(fits).peekable();
-        if newest_first.peek().is_none() {
-            return Ok(Match::New(valid?));
-        }
-        let schema = valid
-            .clone()
-            .or_else(|flaw| self.state.parse(sent, Origin::Stored).map_err(|_| flaw))?;
+        let (schema, flaw) = match self.state.parse(sent, candidate.origin) {
+            Ok(schema) => (schema, None),
+            Err(flaw) => (
+                self.state.parse(sent, Origin::Stored).map_err(|_| flaw.clone())?,
+                Some(flaw),
+            ),
+        };
         if let Some(version) = with_text(&candidate.printed(&*schema)) {
             return Ok(Match::Known(version));
         }
         let any_spelling = search == Search::AnySpelling || candidate.normalize || schema.format() == Format::Protobuf;
-        if !any_spelling && stored.with(Term::PrintedElsewhere(subject.to_owned())).next().is_none() {
-            return Ok(Match::New(valid?));
-        }
-        let others = newest_first.filter(|version| any_spelling || !version.is_printed_here());
-        let normalized = LazyCell::new(|| normal_hash(&*schema));
-        for version in others.take(SEARCHED_VERSIONS_MAX) {
-            if self.state.normal_hash_of(version, || self.need_time())? == Some(*normalized) {
-                return Ok(Match::Known(version));
+        if any_spelling || stored.with(Term::PrintedElsewhere(subject.to_owned())).next().is_some() {
+            let newest_first = stored.all(subject).rev().filter(fits);
+            let others = newest_first.filter(|version| any_spelling || !version.is_printed_here());
+            let normalized = LazyCell::new(|| normal_hash(&*schema));
+            for version in others.take(SEARCHED_VERSIONS_MAX) {
+                if self.state.normal_hash_of(version, || self.need_time())? == Some(*normalized) {
+                    return Ok(Match::Known(version));
+                }
             }
         }
-        Ok(Match::New(valid?))
+        if let Some(flaw) = flaw {
+            self.need_excuse(subject, sent, &*schema, flaw)?;
+        }
+        Ok(Match::New(schema))
     }
 }
 

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::answer::{Answer, Outcome};
 use super::compatibility::Level;
+use super::flaws::VALIDATE;
 use super::refusal::Refusal;
 use super::request::Call;
 use crate::store::definition::{Object, to_json};
@@ -47,7 +48,7 @@ impl<'a> Call<'a> {
                     );
                     continue;
                 }
-                "normalize" => value.is_boolean(),
+                "normalize" | VALIDATE => value.is_boolean(),
                 "compatibilityGroup" => value.is_string(),
                 "defaultMetadata" | "overrideMetadata" | "defaultRuleSet" | "overrideRuleSet" => value.is_object(),
                 // Tools send the defaults of all settings that they know.

@@ -6,6 +6,7 @@ mod compatibility;
 mod config;
 mod contract;
 mod delete;
+mod flaws;
 mod mode;
 pub(crate) mod permissions;
 mod read_schemas;

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::compatibility::Level;
 use super::config::LEVEL;
+use super::flaws::VALIDATE;
 use super::mode::Mode;
 use crate::State;
 use crate::store::definition::Definition;
@@ -106,7 +107,7 @@ fn is_served(name: &str, value: &Value) -> bool {
         "defaultMetadata" | "overrideMetadata" | "defaultRuleSet" | "overrideRuleSet" => true,
         LEVEL => Level::named(value).is_some(),
         "compatibilityPolicy" => value == "STRICT",
-        "validateNewSchemas" => *value == true,
+        VALIDATE => value.is_boolean(),
         _ => *value == false || value == "",
     }
 }

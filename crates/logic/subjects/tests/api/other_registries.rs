@@ -208,3 +208,34 @@ fn what_can_not_be_served_is_named_until_it_is_deleted() {
     registry.append(&key(":.lab:heat", 2), None);
     assert_eq!(names(&registry), ["compatibilityPolicy", "old"]);
 }
+
+#[test]
+fn a_moved_schema_evolves_with_its_kinds_of_flaws() {
+    let row = |space: &str, defaults: &[serde_json::Value]| {
+        let field = |(at, default)| json!({"name": format!("f{at}"), "type": "int", "default": default});
+        let fields = Vec::from_iter(defaults.iter().enumerate().map(field));
+        json!({"schema": json!({"type": "record", "name": "Row", "namespace": space, "fields": fields}).to_string()})
+    };
+    let proto =
+        |fields| json!({"schemaType": "PROTOBUF", "schema": format!("package my-db; message Row {{{fields}}}")});
+    let mut registry = Registry::new();
+    registry.append_version("names", 1, 1, row("my-db", &[]));
+    registry.append_version("defaults", 1, 2, row("db", &[json!(null)]));
+    registry.append_version("proto", 1, 3, proto(""));
+    assert_eq!(registry.register("names", &row("my-db", &[json!(0)]))["version"], 2);
+    assert_eq!(
+        registry.register("defaults", &row("db", &[json!(null), json!("")]))["version"],
+        2
+    );
+    assert_eq!(registry.register("proto", &proto("optional bool a = 1;"))["version"], 2);
+    assert_eq!(registry.register("copy", &row("my-db", &[]))["version"], 1);
+
+    let both = row("my-db", &[json!(null)]);
+    assert_refused(registry.register("names", &both), 42201, "the default is null");
+    assert_refused(registry.register("defaults", &both), 42201, "valid name");
+    assert_refused(registry.register("new", &both), 42201, "validateNewSchemas");
+    registry.put("/config/new", json!({"validateNewSchemas": false}));
+    assert_eq!(registry.register("new", &both)["version"], 1);
+    assert_eq!(code(&registry.register("new", &primitive("Unknown"))), 42201);
+    assert!(registry.state.unserved().is_empty());
+}

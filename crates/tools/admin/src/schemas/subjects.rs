@@ -188,17 +188,30 @@ impl Registry {
 
     /// Checks a schema by the subject's compatibility level, and registers nothing.
     pub async fn check(&self, subject: &str, schema: &Definition, normalize: bool) -> Result<Checked> {
-        let Some(latest) = unless_missing(self.version(subject, None).await)? else {
-            self.parse(schema, Origin::New).await?;
-            return Ok(Checked {
-                compatible: true,
-                first: true,
-                ..Checked::default()
-            });
-        };
         let name = segment(subject)?;
         let path =
             |which: &str| format!("/compatibility/subjects/{name}/versions{which}?verbose=true&normalize={normalize}");
+        let Some(latest) = unless_missing(self.version(subject, None).await)? else {
+            let (parsed, _) = match self.parse(schema, Origin::New).await {
+                Ok(parsed) => parsed,
+                // The registry may accept a schema with flaws.
+                Err(flaw) => match self.call("POST", &path(""), Some(body_of(schema))).await {
+                    Ok(Checked { compatible: true, .. }) => self.parse(schema, Origin::Stored).await?,
+                    _ => return Err(flaw),
+                },
+            };
+            return Ok(Checked {
+                compatible: true,
+                first: true,
+                warnings: parsed
+                    .can_read(&*parsed)
+                    .warnings
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect(),
+                ..Checked::default()
+            });
+        };
         let mut checked: Checked = match self.call("POST", &path(""), Some(body_of(schema))).await {
             // Karapace has only the form with a version.
             Err(error) if matches!(RegistryError::status_of(&error), Some(404 | 405)) => {

@@ -211,3 +211,20 @@ fn an_index_with_two_meanings_is_never_guessed() {
     assert_eq!(unsure.encode("{}", Some(withdrawal)).unwrap(), b"\x04\0\x04");
     assert!(unsure.caution(Some(withdrawal)).is_some() && unsure.caution(None).is_none());
 }
+
+#[test]
+fn a_stored_schema_may_have_hyphens_in_its_names() {
+    let parse = |text: &str, origin| crate::parse(crate::Format::Protobuf, text, &[], origin);
+    let text = "package my-db-1.orders; message Row { optional .my-db-1.orders.Row up-row = 1;
+        optional double x = 2 [default = -1e-3]; }";
+    assert!(parse(text, crate::Origin::New).is_err());
+    let stored = parse(text, crate::Origin::Stored).unwrap();
+    for text in [stored.text(), stored.normalized(), stored.serialized().unwrap()] {
+        let (again, record) = (
+            parse(&text, crate::Origin::Stored).unwrap(),
+            Payload::after_prefix(b"\0\x0a\0"),
+        );
+        assert_eq!(again.decode(record).unwrap(), r#"{"up-row":{}}"#);
+        assert_eq!(again.record_names(record), ["my-db-1.orders.Row"]);
+    }
+}
