@@ -39,7 +39,7 @@ final class Flink {
         return (Schema) order.rawSchema();
     }
 
-    /** The coder registers a second version, which has the customer in place of the reference. */
+    /** The coder sends the schema with the customer in place of the reference. */
     private static String write(ConfluentSchemaRegistryCoder coder, Schema schema, String json) throws Exception {
         Object order = new GenericDatumReader<>(schema).read(null, DecoderFactory.get().jsonDecoder(schema, json));
         var bytes = new ByteArrayOutputStream();

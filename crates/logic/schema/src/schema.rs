@@ -23,6 +23,11 @@ pub trait Schema: Any + Debug + Send + Sync {
         None
     }
 
+    /// The text with the referenced types in place of their names, if the format has such a form.
+    fn resolved(&self, _is_normalized: bool) -> Option<String> {
+        None
+    }
+
     /// About how much memory it holds that the length of its texts doesn't show, such as compiled patterns.
     fn extra_bytes(&self) -> usize {
         0

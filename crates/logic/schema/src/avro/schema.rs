@@ -55,6 +55,11 @@ impl Schema for Avro {
         printer::print(&self.types, self.root, &self.imported, Order::Sorted).unwrap_or_else(|_| self.text())
     }
 
+    fn resolved(&self, is_normalized: bool) -> Option<String> {
+        let order = if is_normalized { Order::Sorted } else { Order::AsWritten };
+        printer::print(&self.types, self.root, &[], order).ok()
+    }
+
     fn can_read(&self, writer: &dyn Schema) -> Verdict {
         in_same_format(writer, |writer| compatibility::compare(self, writer))
     }

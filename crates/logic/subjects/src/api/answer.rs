@@ -108,7 +108,10 @@ impl Call<'_> {
                 }
             }
             (Some("resolved"), Some(Format::Avro)) if !definition.references.is_empty() => {
-                return Err(Refusal::Unsupported("format=resolved"));
+                self.need_imports(&definition)?;
+                let whole = self.state.parse(&definition, Origin::Stored)?.resolved(false);
+                definition.to_mut().schema =
+                    whole.ok_or(Refusal::Unsupported("format=resolved for a schema of this size"))?;
             }
             _ => {}
         }

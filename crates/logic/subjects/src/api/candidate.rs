@@ -1,6 +1,5 @@
 //! The schema in a request, and the search for it among stored versions.
 
-use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -67,13 +66,15 @@ impl Candidate {
         }
     }
 
-    fn equals_but_for_text(&self, stored: &Definition) -> bool {
-        let own = &self.definition;
+    fn has_references_of(&self, version: &Version) -> bool {
+        let (own, stored) = (&self.definition.references, &version.definition.references);
+        own.len() == stored.len() && (own == stored || BTreeSet::from_iter(own) == BTreeSet::from_iter(stored))
+    }
+
+    fn has_type_and_contract_of(&self, version: &Version) -> bool {
+        let (own, stored) = (&self.definition, &version.definition);
         let same = |own: &Option<Object>, stored: &Option<Object>| *own == merged([stored.as_ref()]);
         own.schema_type == stored.schema_type
-            && own.references.len() == stored.references.len()
-            && (own.references == stored.references
-                || BTreeSet::from_iter(&own.references) == BTreeSet::from_iter(&stored.references))
             && (self.matches_any_metadata || same(&own.metadata, &stored.metadata))
             && (self.matches_any_rules || same(&own.rule_set, &stored.rule_set))
     }
@@ -181,11 +182,11 @@ impl<'a> Call<'a> {
         search: Search,
     ) -> Result<Match<'a>, Refusal> {
         let (sent, stored) = (&candidate.definition, &self.state.versions);
-        let fits = |version: &&Version| is_eligible(version) && candidate.equals_but_for_text(&version.definition);
+        let fits = |version: &&Version| is_eligible(version) && candidate.has_type_and_contract_of(version);
         let with_text = |text: &str| {
             stored
                 .with(Term::text(subject, text))
-                .filter(fits)
+                .filter(|version| fits(version) && candidate.has_references_of(version))
                 .max_by_key(|version| version.version)
         };
         if let Some(version) = with_text(&sent.schema) {
@@ -202,14 +203,26 @@ impl<'a> Call<'a> {
             return Ok(Match::Known(version));
         }
         let any_spelling = search == Search::AnySpelling || candidate.normalize || schema.format() == Format::Protobuf;
-        if any_spelling || stored.with(Term::PrintedElsewhere(subject.to_owned())).next().is_some() {
-            let newest_first = stored.all(subject).rev().filter(fits);
-            let others = newest_first.filter(|version| any_spelling || !version.is_printed_here());
-            let normalized = LazyCell::new(|| normal_hash(&*schema));
-            for version in others.take(SEARCHED_VERSIONS_MAX) {
-                if self.state.normal_hash_of(version, || self.need_time())? == Some(*normalized) {
-                    return Ok(Match::Known(version));
-                }
+        // Java's serializer for Avro sends the referenced types inside the schema.
+        let is_whole = schema.format() == Format::Avro && sent.references.is_empty() && candidate.origin == Origin::New;
+        let may_be_same = |version: &&Version| {
+            if candidate.has_references_of(version) {
+                any_spelling || !version.is_printed_here()
+            } else {
+                is_whole && self.need_imports(&version.definition).is_ok()
+            }
+        };
+        let mut normalized = None;
+        let has_others = any_spelling || stored.with(Term::SpelledOtherwise(subject.to_owned())).next().is_some();
+        let newest_first = stored.all(subject).rev().take_while(|_| has_others);
+        for version in newest_first
+            .filter(fits)
+            .filter(may_be_same)
+            .take(SEARCHED_VERSIONS_MAX)
+        {
+            let own = *normalized.get_or_insert_with(|| normal_hash(&*schema));
+            if self.state.normal_hash_of(version, || self.need_time())? == Some(own) {
+                return Ok(Match::Known(version));
             }
         }
         if let Some(flaw) = flaw {

@@ -30,9 +30,9 @@ impl PartialEq for NormalForm {
 
 impl Eq for NormalForm {}
 
-/// Equal for all spellings of a schema.
+/// Equal for all spellings of a schema, also with and without references.
 pub(crate) fn normal_hash(schema: &dyn Schema) -> Uuid {
-    hash(schema.normalized(), "")
+    hash(schema.resolved(true).unwrap_or_else(|| schema.normalized()), "")
 }
 
 impl State {

@@ -51,7 +51,8 @@ impl Version {
             .stored_guid()
             .is_none()
             .then(|| Term::Guid(self.definition.confluent_guid()));
-        let elsewhere = (!self.is_printed_here()).then(|| Term::PrintedElsewhere(self.subject.clone()));
+        let is_plain = self.is_printed_here() && self.definition.references.is_empty();
+        let elsewhere = (!is_plain).then(|| Term::SpelledOtherwise(self.subject.clone()));
         references.chain(foreign).chain(elsewhere).chain([
             Term::text(&self.subject, &self.definition.schema),
             Term::Id(self.id),
@@ -70,8 +71,8 @@ pub(crate) enum Term {
     RefersTo(String, i32),
     /// A hash of the subject and the schema's text.
     Text(Uuid),
-    /// Another registry has stored the version in this subject.
-    PrintedElsewhere(String),
+    /// A version of this subject that its printed text may not find: it is from another registry, or has references.
+    SpelledOtherwise(String),
 }
 
 impl Term {

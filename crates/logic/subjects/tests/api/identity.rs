@@ -81,3 +81,28 @@ fn metadata_and_rules_make_a_version_and_are_inherited() {
     );
     assert_eq!(registry.ask("GET /subjects/a/metadata?key=owner&value=x"), third);
 }
+
+#[test]
+fn a_whole_avro_schema_finds_the_version_with_references() {
+    let mut registry = Registry::new();
+    registry.register("part-value", &record("Part", "x", "int"));
+    let registered = registry.register("a", &referrer("A", "Part", "part-value"));
+    let part = r#"{"type":"record","name":"Part","fields":[{"name":"x","type":"int"}]}"#;
+    let text = format!(r#"{{"type":"record","name":"A","fields":[{{"name":"part","type":{part}}}]}}"#);
+    let whole = json!({"schema": text});
+    assert_eq!(registry.ask("GET /schemas/ids/2?format=resolved")["schema"], text);
+    assert_eq!(registry.send("POST /subjects/a", &whole), registered);
+    assert_eq!(registry.register("a", &whole), registered);
+    assert_eq!(
+        registry.register("a", &json!({"schema": text.replace("int", "long")}))["version"],
+        2
+    );
+    assert_eq!(
+        code(&registry.register("a", &json!({"schema": registered["schema"]}))),
+        42201
+    );
+
+    registry.context.allows = &|_| false;
+    assert_eq!(code(&registry.send("POST /subjects/a", &whole)), 40403);
+    assert_eq!(code(&registry.ask("GET /schemas/ids/2?format=resolved")), 40301);
+}
