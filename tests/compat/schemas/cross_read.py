@@ -114,6 +114,10 @@ def main() -> None:
             cross_read(form, [Python(), *(it for it in programs if it.name != "flink" or form == AVRO)])
             with check(f"{form.name}: a GUID in a header names the schema"):
                 guid_in_header(form)
+            with check(f"{form.name}: a serializer and a deserializer share one client"):
+                library, topic = Python(), f"{form.name}-shared"
+                library.reader = library.writer
+                assert library.read(form, topic, library.write(form, topic, ORDER)) == ORDER
     print(f"{results.count(True)} passed, {results.count(False)} failed")
     sys.exit(not all(results))
 

@@ -19,7 +19,7 @@ use http_server::{CertifiedUser, HttpListener, Peer, is_fixed_host, read_body};
 use logging::RepeatedWarnings;
 use login::{Images, SecuredListener};
 use rpc::proto::RegistryRequest;
-use subjects::{ANSWER_BYTES_MAX, BODY_BYTES_MAX};
+use subjects::{ANSWER_BYTES_MAX, BODY_BYTES_MAX, Client};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -117,9 +117,11 @@ impl Entrance {
         } else {
             head.method.as_str()
         };
+        let target = head.uri.path_and_query().map_or("/", |it| it.as_str());
+        let special = Client::of(|name| head.headers.get(name)?.to_str().ok());
         let request = RegistryRequest {
             method: method.to_owned(),
-            target: head.uri.path_and_query().map_or("/", |it| it.as_str()).to_owned(),
+            target: special.map_or_else(|| target.to_owned(), |client| client.add_to(target)),
             body,
             user: restricted(self.registry.config.security.authorizer.as_ref(), &principal, host),
         };

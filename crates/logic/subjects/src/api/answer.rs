@@ -2,11 +2,12 @@
 
 use std::borrow::Cow;
 
-use schema::{Format, Origin};
+use schema::{Finding, Format, Origin};
 use serde::Serialize;
 use serde_json::json;
 use uuid::Uuid;
 
+use super::clients::Client;
 use super::refusal::Refusal;
 use super::request::Call;
 use crate::limits::ANSWER_BYTES_MAX;
@@ -69,32 +70,52 @@ pub(super) struct Shown<'a> {
     subject: &'a str,
     version: i32,
     id: i32,
-    guid: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    guid: Option<String>,
     #[serde(flatten)]
     definition: Cow<'a, Definition>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     deleted: bool,
-}
-
-impl<'a> Shown<'a> {
-    pub(super) fn new(value: &'a SchemaValue, guid: Uuid) -> Self {
-        Self {
-            subject: &value.subject,
-            version: value.version,
-            id: value.id,
-            guid: guid.to_string(),
-            definition: Cow::Borrowed(&value.definition),
-            deleted: value.deleted,
-        }
-    }
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl Call<'_> {
-    pub(super) fn show(&self, version: &Version) -> Outcome {
-        Ok(Answer::json(&Shown {
+    pub(super) fn shown<'v>(&self, value: &'v SchemaValue, guid: Uuid) -> Shown<'v> {
+        let is_recent = !self.is_from(Client::OldJava);
+        Shown {
+            subject: &value.subject,
+            version: value.version,
+            id: value.id,
+            guid: is_recent.then(|| guid.to_string()),
+            definition: Cow::Borrowed(&value.definition),
+            deleted: is_recent && value.deleted,
+            warnings: Vec::new(),
+        }
+    }
+
+    pub(super) fn shown_in_format<'v>(&self, version: &'v Version) -> Result<Shown<'v>, Refusal> {
+        Ok(Shown {
             definition: self.formatted(version)?,
-            ..Shown::new(version, version.guid())
-        }))
+            ..self.shown(version, version.guid())
+        })
+    }
+
+    pub(super) fn show(&self, version: &Version) -> Outcome {
+        Ok(Answer::json(&self.shown_in_format(version)?))
+    }
+
+    /// The answer to a registration.
+    pub(super) fn registered(&self, mut shown: Shown<'_>, sent: &Definition, unchecked: &[Finding]) -> Answer {
+        if self.is_from(Client::OldJava) && shown.definition.metadata.is_none() && shown.definition.rule_set.is_none() {
+            return Answer::json(&json!({"id": shown.id}));
+        }
+        let is_descriptor = sent.format() == Some(Format::Protobuf) && !sent.schema.contains([';', '{']);
+        if is_descriptor && self.is_from(Client::Caching) {
+            shown.definition.to_mut().schema.clone_from(&sent.schema);
+        }
+        shown.warnings = unchecked.iter().map(Finding::to_string).collect();
+        Answer::json(&shown)
     }
 
     /// The definition, with its text in the form that the parameter `format` asks for.

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::answer::{Answer, Outcome};
 use super::candidate::{Match, Search};
+use super::clients::Client;
 use super::config::LEVEL;
 use super::contract::property;
 use super::refusal::Refusal;
@@ -88,6 +89,10 @@ impl<'a> Call<'a> {
     }
 
     pub(super) fn test_version(&self, subject: &str, number: Option<i32>) -> Outcome {
+        // Confluent's Maven plugin asks this before a subject's first registration.
+        if number.is_none() && self.visible(subject).next().is_none() {
+            return self.test_subject(subject);
+        }
         let version = number.map_or_else(|| self.version(subject, None), |number| self.numbered(subject, number))?;
         let report = match self.match_with(&self.candidate(subject)?, version, Search::SameSpelling)? {
             Match::Known(_) => Report::default(),
@@ -198,7 +203,7 @@ impl<'a> Call<'a> {
         let mut body = json!({"is_compatible": report.breaks.is_empty()});
         if self.flag("verbose") {
             body["messages"] = report.breaks.into();
-            if !report.warnings.is_empty() {
+            if !report.warnings.is_empty() && !self.is_from(Client::OldJava) {
                 body["warnings"] = report.warnings.into();
             }
         }

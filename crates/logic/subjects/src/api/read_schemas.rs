@@ -6,7 +6,8 @@ use schema::framing::SchemaId;
 use serde::Serialize;
 use serde_json::json;
 
-use super::answer::{Answer, Outcome, Shown};
+use super::answer::{Answer, Outcome};
+use super::clients::Client;
 use super::refusal::Refusal;
 use super::request::{Call, without_context};
 use crate::store::definition::Definition;
@@ -16,7 +17,8 @@ use crate::store::versions::Version;
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ShownSchema<'a> {
-    guid: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    guid: Option<String>,
     #[serde(flatten)]
     definition: &'a Definition,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -34,15 +36,15 @@ impl Call<'_> {
             };
             self.visible(subject).skip(older)
         });
-        self.page(versions.map(|version| Shown::new(version, version.guid())))
+        self.page(versions.map(|version| self.shown(version, version.guid())))
     }
 
     pub(super) fn schema(&self, id: SchemaId) -> Outcome {
         let version = self.holder(id)?;
         Ok(Answer::json(&ShownSchema {
             guid: match id {
-                SchemaId::Number(_) => version.guid().to_string(),
-                SchemaId::Guid(_) => id.to_string(),
+                SchemaId::Number(_) => (!self.is_from(Client::OldJava)).then(|| version.guid().to_string()),
+                SchemaId::Guid(_) => Some(id.to_string()),
             },
             definition: &*self.formatted(version)?,
             max_id: self.flag("fetchMaxId").then_some(self.state.highest_id),

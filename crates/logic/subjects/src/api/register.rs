@@ -3,7 +3,7 @@
 use schema::Schema;
 use uuid::Uuid;
 
-use super::answer::{Answer, Outcome, Shown};
+use super::answer::Outcome;
 use super::candidate::{Candidate, Match, Search};
 use super::mode::Mode;
 use super::permissions::Permission;
@@ -40,7 +40,9 @@ impl Call<'_> {
         };
         // Serializers register at each start, so a known schema gets its id in every mode.
         let schema = match self.search(&candidate, subject, is_eligible, Search::SameSpelling)? {
-            Match::Known(version) => return self.show(version),
+            Match::Known(version) => {
+                return Ok(self.registered(self.shown_in_format(version)?, &candidate.definition, &[]));
+            }
             Match::New(schema) => schema,
         };
         self.need_writable_mode(Some(subject))?;
@@ -80,7 +82,7 @@ impl Call<'_> {
                 self.need_compatible(subject, &candidate.definition, &*schema)?;
                 self.identify(Definition {
                     schema: candidate.printed(&*schema),
-                    ..candidate.definition
+                    ..candidate.definition.clone()
                 })?
             }
         };
@@ -93,7 +95,8 @@ impl Call<'_> {
             deleted: false,
             unknown: Object::new(),
         };
-        Ok(Answer::json(&Shown::new(&value, guid)).after([(value.key(), Some(to_json(&value)))]))
+        let answer = self.registered(self.shown(&value, guid), &candidate.definition, schema.unchecked());
+        Ok(answer.after([(value.key(), Some(to_json(&value)))]))
     }
 
     fn need_live_references(&self, definition: &Definition) -> Result<(), Refusal> {

@@ -11,7 +11,7 @@ use super::refusal::Refusal;
 use crate::State;
 use crate::limits::{BODY_BYTES_MAX, SUBJECT_BYTES_MAX};
 
-/// An HTTP request. No header changes its meaning.
+/// An HTTP request. Its headers count only through [`crate::Client`].
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
     /// For example `GET`.

@@ -2,6 +2,7 @@
 
 #![cfg(test)]
 
+mod clients;
 mod identity;
 mod ids;
 mod levels;

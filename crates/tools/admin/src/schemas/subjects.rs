@@ -108,6 +108,18 @@ pub struct Checked {
     pub first: bool,
 }
 
+/// The result of a registration.
+#[derive(Debug, Deserialize)]
+pub struct Registered {
+    /// The schema's id.
+    pub id: i32,
+    /// Its version, if the registry tells that.
+    pub version: Option<i32>,
+    /// The rules of a new version that Klamm's brokers don't check.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+}
+
 impl Registry {
     /// The subjects that the user may see, sorted.
     pub async fn subjects(&self, with_deleted: bool) -> Result<Vec<Summary>> {
@@ -167,15 +179,14 @@ impl Registry {
             .collect())
     }
 
-    /// Registers a schema, or finds it. Returns its id, and its version if the registry tells that.
-    pub async fn register(&self, subject: &str, schema: &Definition, normalize: bool) -> Result<(i32, Option<i32>)> {
-        #[derive(Deserialize)]
-        struct Registered {
-            id: i32,
-            version: Option<i32>,
-        }
+    /// Registers a schema, or finds it.
+    pub async fn register(&self, subject: &str, schema: &Definition, normalize: bool) -> Result<Registered> {
         let path = format!("/subjects/{}/versions?normalize={normalize}", segment(subject)?);
-        let Registered { id, mut version } = self.call("POST", &path, Some(body_of(schema))).await?;
+        let Registered {
+            id,
+            mut version,
+            warnings,
+        } = self.call("POST", &path, Some(body_of(schema))).await?;
         if version.is_none() {
             let users = self.users_of(id).await.unwrap_or_default().into_iter();
             version = users
@@ -183,7 +194,7 @@ impl Registry {
                 .map(|(_, number)| number)
                 .max();
         }
-        Ok((id, version))
+        Ok(Registered { id, version, warnings })
     }
 
     /// Checks a schema by the subject's compatibility level, and registers nothing.

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use admin::printable::printable;
-use admin::schemas::{Definition, LEVELS, Level, Reference, Registry};
+use admin::schemas::{Definition, LEVELS, Level, Reference, Registered, Registry};
 use admin::words::{join_ids, or_dash};
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use schema::Format;
 use serde_json::json;
-use terminal::output::table;
+use terminal::output::{note, table};
 use terminal::pair::parse_pair;
 
 use super::arguments::{Common, format_of, read_schema, subject_and_version};
@@ -40,7 +40,11 @@ impl NewSchemaArgs {
         let (registry, subject) = (self.common.registry()?, &self.subject);
         let definition = self.definition(&registry).await?;
         let registered = registry.register(subject, &definition, self.normalize).await;
-        let (id, version) = registered.with_context(|| format!("registering {} failed", self.file.display()))?;
+        let Registered { id, version, warnings } =
+            registered.with_context(|| format!("registering {} failed", self.file.display()))?;
+        for warning in warnings {
+            note(&format!("warning: {}", printable(&warning)));
+        }
         let result = json!({"subject": subject, "version": version, "id": id, "schemaType": definition.schema_type});
         let row = [
             subject.clone(),
