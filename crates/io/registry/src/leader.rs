@@ -90,6 +90,7 @@ impl Registry {
                 &request,
                 read_only,
                 memory_bytes,
+                image.cluster_id().map_or("", |id| &id.0),
                 &permissions(image.acls(), request.user.as_ref()),
             )
         };
@@ -121,6 +122,7 @@ fn decide(
     request: &RegistryRequest,
     read_only: Option<ReadOnly>,
     memory_bytes: usize,
+    cluster_id: &str,
     permits: &dyn Fn(Permission<'_>) -> bool,
 ) -> Decided {
     let (began, is_cached, described) = (Instant::now(), is_lookup_by_id(request), RefCell::new(Vec::new()));
@@ -139,6 +141,7 @@ fn decide(
         read_only,
         is_overdue: &|| began.elapsed() > DECISION_TIME,
         memory_bytes,
+        cluster_id,
     };
     let decision = subjects::decide(&snapshot.state, parts(request), context);
     let registered_id = parts(request).registered_id(&decision);

@@ -73,6 +73,7 @@ fn declarations(name: &str) -> Option<&'static str> {
              Meta enum_meta = 1088; } extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }"
         }
         "confluent/type/decimal" => "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
+        "confluent/type/variant" => "message Variant { bytes metadata = 1; bytes value = 2; }",
         // The client for Python has the file under this path.
         "confluent/types/decimal" => "import public 'confluent/type/decimal.proto';",
         _ => return None,

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use schema::limits::{IMPORTS_MAX, SCHEMA_BYTES_MAX};
 use schema::{Format, Origin, Schema};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::contract::merged;
+use super::contract::{merged, with_version};
 use super::mode::Mode;
 use super::refusal::Refusal;
 use super::request::{Call, without_context};
@@ -18,13 +19,15 @@ use crate::store::normal_form::normal_hash;
 use crate::store::versions::{Term, Version};
 
 #[derive(Deserialize)]
-#[serde(expecting = "an object with the member \"schema\"")]
+#[serde(rename_all = "camelCase", expecting = "an object with the member \"schema\"")]
 struct Body {
     #[serde(flatten)]
     definition: Definition,
     id: Option<i32>,
     version: Option<i32>,
     guid: Option<String>,
+    schema_tags_to_add: Option<Vec<IgnoredAny>>,
+    schema_tags_to_remove: Option<Vec<IgnoredAny>>,
 }
 
 pub(super) struct Candidate {
@@ -75,7 +78,9 @@ impl Candidate {
         let (own, stored) = (&self.definition, &version.definition);
         let same = |own: &Option<Object>, stored: &Option<Object>| *own == merged([stored.as_ref()]);
         own.schema_type == stored.schema_type
-            && (self.matches_any_metadata || same(&own.metadata, &stored.metadata))
+            && (self.matches_any_metadata
+                || same(&own.metadata, &stored.metadata)
+                || (self.origin == Origin::New && same(&own.metadata, &with_version(stored, None))))
             && (self.matches_any_rules || same(&own.rule_set, &stored.rule_set))
     }
 }
@@ -87,7 +92,19 @@ impl<'a> Call<'a> {
             id,
             version,
             guid,
+            schema_tags_to_add,
+            schema_tags_to_remove,
         } = self.body()?;
+        // Rules mask or encrypt fields by their tags, so a dropped tag could expose values.
+        if [schema_tags_to_add, schema_tags_to_remove]
+            .iter()
+            .flatten()
+            .any(|tags| !tags.is_empty())
+        {
+            return Err(Refusal::Unsupported(
+                "schemaTagsToAdd and schemaTagsToRemove; write the tags into the schema or its metadata",
+            ));
+        }
         if definition.format().is_none() {
             return Err(Refusal::InvalidRequest(
                 "schemaType must be AVRO, PROTOBUF or JSON".to_owned(),

@@ -49,6 +49,7 @@ impl<'a> Call<'a> {
                     continue;
                 }
                 "normalize" | VALIDATE => value.is_boolean(),
+                "compatibilityPolicy" if value == "STRICT" => true,
                 "compatibilityGroup" => value.is_string(),
                 "defaultMetadata" | "overrideMetadata" | "defaultRuleSet" | "overrideRuleSet" => value.is_object(),
                 // Tools send the defaults of all settings that they know.

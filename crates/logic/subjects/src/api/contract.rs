@@ -12,21 +12,43 @@ pub(super) fn property<'a>(definition: &'a Definition, name: &str) -> Option<&'a
     definition.metadata.as_ref()?.get("properties")?.get(name)?.as_str()
 }
 
+/// The schema's metadata, with another number or none in the property that repeats its version.
+pub(super) fn with_version(definition: &Definition, number: Option<i32>) -> Option<Object> {
+    const VERSION: &str = "confluent:version";
+    let mut metadata = definition.metadata.clone()?;
+    if let Some(Value::Object(properties)) = metadata.get_mut("properties")
+        && properties.remove(VERSION).is_some()
+    {
+        properties.extend(number.map(|number| (VERSION.to_owned(), number.to_string().into())));
+    }
+    Some(metadata)
+}
+
 impl Call<'_> {
     /// Takes the metadata or rule set that a request lacks from the latest version. Then it adds the subject's defaults
     /// and overrides.
     pub(super) fn complete_contract(&self, subject: &str, definition: &mut Definition) {
         let latest = self.state.versions.live(subject).next_back();
+        let next = self
+            .state
+            .versions
+            .all(subject)
+            .next_back()
+            .map(|last| last.version.saturating_add(1));
         let metadata = definition
             .metadata
-            .as_ref()
-            .or_else(|| latest?.definition.metadata.as_ref());
+            .take()
+            .or_else(|| with_version(&latest?.definition, next));
         let rule_set = definition
             .rule_set
             .as_ref()
             .or_else(|| latest?.definition.rule_set.as_ref());
         let setting = |name| self.setting(subject, name).and_then(Value::as_object);
-        definition.metadata = merged([setting("defaultMetadata"), metadata, setting("overrideMetadata")]);
+        definition.metadata = merged([
+            setting("defaultMetadata"),
+            metadata.as_ref(),
+            setting("overrideMetadata"),
+        ]);
         definition.rule_set = merged([setting("defaultRuleSet"), rule_set, setting("overrideRuleSet")]);
     }
 }

@@ -72,12 +72,8 @@ impl Call<'_> {
         Ok(subject)
     }
 
-    /// The subject in a path, if the caller may register in it. The answer can show earlier versions.
-    pub(super) fn writable(&self, segment: &str) -> Result<String, Refusal> {
-        let subject = subject_in(segment)?;
-        self.need(Permission::Write(topic_of(&subject).unwrap_or(&subject)))?;
-        self.need_read(&subject)?;
-        Ok(subject)
+    pub(super) fn need_write(&self, subject: &str) -> Result<(), Refusal> {
+        self.need(Permission::Write(topic_of(subject).unwrap_or(subject)))
     }
 
     /// The subject in a path, if the caller may delete and configure it.

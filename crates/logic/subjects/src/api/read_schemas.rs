@@ -36,6 +36,9 @@ impl Call<'_> {
             };
             self.visible(subject).skip(older)
         });
+        let rule_type = self.parameter("ruleType");
+        let versions = versions
+            .filter(|version| rule_type.is_none_or(|name| version.definition.rules().any(|rule| rule["type"] == name)));
         self.page(versions.map(|version| self.shown(version, version.guid())))
     }
 

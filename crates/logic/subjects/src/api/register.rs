@@ -32,19 +32,23 @@ impl From<&Version> for Identified {
 
 impl Call<'_> {
     pub(super) fn register(&self, subject: &str) -> Outcome {
+        // The answer can show earlier versions. Write implies Describe, so a caller without both is told of Write.
+        self.need_read(subject)
+            .or_else(|denial| self.need_write(subject).and(Err(denial)))?;
         let candidate = self.candidate(subject)?;
         let is_eligible = |version: &Version| {
             !version.deleted
                 && candidate.id.is_none_or(|id| id == version.id)
                 && candidate.version.is_none_or(|number| number == version.version)
         };
-        // Serializers register at each start, so a known schema gets its id in every mode.
+        // Serializers register at each start, so a known schema gets its id in every mode, and for every reader.
         let schema = match self.search(&candidate, subject, is_eligible, Search::SameSpelling)? {
             Match::Known(version) => {
                 return Ok(self.registered(self.shown_in_format(version)?, &candidate.definition, &[]));
             }
             Match::New(schema) => schema,
         };
+        self.need_write(subject)?;
         self.need_writable_mode(Some(subject))?;
         let last = self
             .state

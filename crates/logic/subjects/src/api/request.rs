@@ -58,6 +58,8 @@ pub struct Context<'a> {
     pub is_overdue: &'a dyn Fn() -> bool,
     /// The memory that the leader can spare for all schemas and settings.
     pub memory_bytes: usize,
+    /// The id of the Kafka cluster.
+    pub cluster_id: &'a str,
 }
 
 impl fmt::Debug for Context<'_> {

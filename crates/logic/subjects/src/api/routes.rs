@@ -9,10 +9,10 @@ use uuid::Uuid;
 use super::answer::{Answer, Decision, Outcome};
 use super::permissions::Permission;
 use super::refusal::Refusal;
-use super::request::{Call, Context, Request, version_in};
+use super::request::{Call, Context, Request, subject_in, version_in};
 use crate::limits::{ADDED_BYTES_MAX, BATCH_BYTES_MAX, STORED_BYTES_MAX};
 use crate::store::record::{Change, memory_for};
-use crate::{Record, State};
+use crate::{OTHER_REGISTRY_GROUP, Record, State};
 
 /// More than the longest path has.
 const SEGMENTS_MAX: usize = 10;
@@ -94,6 +94,15 @@ fn route(call: &Call<'_>, method: &str, path: &[&str]) -> Outcome {
     match (method, path) {
         ("GET" | "POST", [""]) => Ok(Answer::json(&json!({}))),
         ("GET", ["contexts"]) => call.page(["."]),
+        ("GET", ["v1", "metadata", "id"]) => {
+            let clusters =
+                json!({"kafka-cluster": call.context.cluster_id, "schema-registry-cluster": OTHER_REGISTRY_GROUP});
+            Ok(Answer::json(&json!({"scope": {"path": [], "clusters": clusters}})))
+        }
+        ("GET", ["v1", "metadata", "version"]) => Ok(Answer::json(
+            &json!({"version": env!("CARGO_PKG_VERSION"), "commitId": ""}),
+        )),
+        ("GET", ["v1", "metadata", "deployment"]) => Ok(Answer::json(&json!({"attributes": []}))),
 
         ("GET", ["schemas"]) => call.list_schemas(),
         ("GET", ["schemas", "types"]) => call.page(Format::ALL.map(Format::name)),
@@ -109,7 +118,7 @@ fn route(call: &Call<'_>, method: &str, path: &[&str]) -> Outcome {
         ("DELETE", ["subjects", subject]) => call.delete_subject(&call.alterable(subject)?),
         ("GET", ["subjects", subject, "metadata"]) => call.latest_with_metadata(&call.readable(subject)?),
         ("GET", ["subjects", subject, "versions"]) => call.list_versions(&call.readable(subject)?),
-        ("POST", ["subjects", subject, "versions"]) => call.register(&call.writable(subject)?),
+        ("POST", ["subjects", subject, "versions"]) => call.register(&subject_in(subject)?),
         ("GET", ["subjects", subject, "versions", number]) => call.show(version(subject, number)?),
         ("GET", ["subjects", subject, "versions", number, "schema"]) => call.text(version(subject, number)?),
         ("GET", ["subjects", subject, "versions", number, "referencedby"]) => call.referrers(version(subject, number)?),

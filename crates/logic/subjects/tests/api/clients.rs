@@ -91,3 +91,44 @@ fn a_valid_first_schema_is_compatible_with_the_latest_version() {
         [42201, 40402]
     );
 }
+
+#[test]
+fn javas_other_requests_are_served_or_refused() {
+    let mut registry = Registry::new();
+    assert_eq!(
+        registry.ask("GET /v1/metadata/id")["scope"]["clusters"]["kafka-cluster"],
+        "cluster"
+    );
+    assert_eq!(members(&registry.ask("GET /v1/metadata/version")), "commitId version");
+    assert_eq!(members(&registry.ask("GET /v1/metadata/deployment")), "attributes");
+    registry.put("/config", json!({"compatibilityPolicy": "STRICT"}));
+    assert_eq!(
+        code(&registry.send("PUT /config", &json!({"compatibilityPolicy": "LENIENT"}))),
+        422
+    );
+    let text = "import 'confluent/type/variant.proto'; message A { optional confluent.type.Variant v = 1; }";
+    assert_eq!(
+        registry.register("a", &json!({"schemaType": "PROTOBUF", "schema": text}))["id"],
+        1
+    );
+    let rules = json!({"ruleSet": {"domainRules": [{"name": "r", "type": "CEL"}]}, "schemaTagsToAdd": []});
+    let second = registry.register("a", &rules);
+    assert_eq!(registry.ask("GET /schemas?ruleType=CEL"), json!([second]));
+    assert_refused(
+        registry.register("a", &json!({"schemaTagsToAdd": [{"tags": ["PII"]}]})),
+        422,
+        "schemaTagsToAdd",
+    );
+}
+
+#[test]
+fn the_version_in_the_metadata_counts_up_and_hinders_no_lookup() {
+    let mut registry = Registry::new();
+    let of = |properties| with(primitive("int"), json!({"metadata": {"properties": properties}}));
+    let first = registry.register("a", &of(json!({"owner": "x", "confluent:version": "1"})));
+    assert_eq!(registry.send("POST /subjects/a", &of(json!({"owner": "x"}))), first);
+    assert_eq!(
+        registry.register("a", &primitive("long"))["metadata"]["properties"],
+        json!({"owner": "x", "confluent:version": "2"})
+    );
+}

@@ -95,3 +95,19 @@ fn each_change_needs_its_permission() {
         assert_eq!(code(&registry.send(line, &body)), 200, "{line}");
     }
 }
+
+#[test]
+fn a_reader_may_register_only_a_known_schema() {
+    let mut registry = with_a_hidden_topic();
+    assert_eq!(registry.register("shared", &record("Shared", "a", "int"))["id"], 1);
+    assert_refused(
+        registry.register("shared", &record("Shared", "a", "long")),
+        40301,
+        "Write",
+    );
+    assert_refused(
+        registry.register("other-value", &record("Shared", "a", "int")),
+        40301,
+        "Write",
+    );
+}

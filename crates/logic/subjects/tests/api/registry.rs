@@ -16,6 +16,7 @@ impl Registry {
             read_only: None,
             is_overdue: &|| false,
             memory_bytes: usize::MAX,
+            cluster_id: "cluster",
         };
         Self {
             state: State::default(),
