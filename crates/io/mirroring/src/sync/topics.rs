@@ -232,7 +232,7 @@ fn obstacle(
         Standing::Related if !adopts => blocking(subject, "it takes writes here", follow),
         Standing::Unrelated if name == SCHEMAS_TOPIC => blocking(
             subject,
-            "this cluster has schemas of its own, and the source's records may use the same ids for others",
+            "this cluster's registry has stored schemas or settings of its own, and can't merge the source's",
             format!(
                 "if no record here needs them, set {OWNED_KEY}=false on the topic, and delete it. Otherwise {EXCLUDE}"
             ),

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use access::{AclFilter, Operation, PatternFilter, ResourceType};
 use anyhow::{Context as _, Result, bail};
+use config::topic_schema::turns_check_on;
 use metadata::proto::kept_call::Call;
 use metadata::proto::{
     ClaimKept, ConfigEntry, KeptCall, KeptLog, KeptReply, KeptTopic, OutlookRequest, UndeleteTopicRequest,
@@ -227,6 +228,17 @@ impl Undeletion {
         if checked.lacks_brokers {
             plan.notes
                 .push("it gets fewer replicas than it had, because the cluster has too few brokers".to_owned());
+        }
+        let old = kept.configs.iter().map(|it| (&it.key, &it.value));
+        let configs = BTreeMap::from_iter(old.chain(request.configs.iter().map(|it| (&it.key, &it.value))));
+        for (key, value) in configs {
+            if request.name != kept.name && value.as_ref().is_some_and(|value| turns_check_on(key, value)) {
+                plan.notes.push(format!(
+                    "{key} stays on, but the subjects of {} aren't renamed. Register their schemas for the new name \
+                     before you produce",
+                    kept.name
+                ));
+            }
         }
         plan.add_transactions(&steps.transactions, false);
         plan.doubts.losses = losses(&steps.doubts);

@@ -1,15 +1,23 @@
 //! `--schema` and `--key-schema`: turn JSON into the bytes that a serializer would write.
 
+use std::sync::Once;
+use std::time::Duration;
+
 use admin::connection::Connection;
 use admin::schemas::{Encoder, Registry, RegistryError};
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
+use schema::framing::{VALUE_HEADER, split};
 use terminal::output::note;
 use terminal::registry_option::RegistryOption;
+use tokio::time::timeout;
 use types::shell;
 
 use super::input::Record;
 use crate::schemas::subject_and_version;
+
+/// How long plain records wait for the registry, which is asked only for a warning.
+const LOOKUP_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Args)]
 pub(super) struct Encoding {
@@ -31,6 +39,9 @@ pub(super) struct Encoding {
     keys: Option<Encoder>,
     #[arg(skip)]
     values: Option<Encoder>,
+    /// The topic's subject, if it exists and the values are written without it.
+    #[arg(skip)]
+    unused_subject: Option<String>,
 }
 
 impl Encoding {
@@ -46,12 +57,27 @@ impl Encoding {
         }
         if let Some(choice) = &self.schema {
             self.values = Some(fetch(&registry, choice, &format!("{topic}-value"), self.message.as_deref()).await?);
+        } else {
+            let subject = format!("{topic}-value");
+            let exists = matches!(timeout(LOOKUP_WAIT, registry.versions(&subject)).await, Ok(Ok(_)));
+            self.unused_subject = exists.then_some(subject);
         }
         Ok(())
     }
 
     /// The record with its key and value encoded. A null stays null. `None` for an empty line among JSON values.
     pub(super) fn encoded(&self, mut record: Record) -> Result<Option<Record>> {
+        static WARNING: Once = Once::new();
+        if let Some(subject) = &self.unused_subject
+            && record.value.as_ref().is_some_and(|value| split(value, None).is_none())
+            && record.headers.iter().all(|(name, _)| name != VALUE_HEADER)
+        {
+            WARNING.call_once(|| {
+                note(&format!(
+                    "warning: consumers that use the schema of {subject} can't read plain values; --schema encodes them"
+                ))
+            });
+        }
         if let Some((encoder, value)) = self.values.as_ref().zip(record.value.as_mut()) {
             if record.key.is_none() && value.trim_ascii().is_empty() {
                 return Ok(None);

@@ -3,10 +3,10 @@
 use std::fs;
 use std::process::Output;
 
-use cluster::{Cluster, ConsoleProcess, wait_until};
+use cluster::{Cluster, ConsoleProcess, Visitor, wait_until};
 use serde_json::{Value, json};
 
-use super::rest::with_registry;
+use super::rest::{Rest, with_registry};
 
 const STATE: &str = r#"{"type":"enum","name":"State","symbols":["NEW","PAID"]}"#;
 const REFERENCE: &str = "-r State=shop/state";
@@ -137,4 +137,39 @@ fn schemas_evolve_and_their_records_are_written_and_read_as_json() {
     refused("schema delete orders-value --permanent", "--yes");
     run("schema delete orders-value --permanent --yes");
     assert!(json_of("consume orders --last 1 --decode")["valueError"].is_string());
+
+    run("topic delete orders --yes");
+    assert!(run("topic undelete orders --as other --dry-run").contains("klamm.schema.value stays on"));
+
+    let account =
+        "message A { map<bool, bool> m = 1; message In { optional bool a = 1; } message Out { optional bool b = 1; } }";
+    let id = json_of(&format!("schema register bank-value {}", file("bank.proto", account)))["id"].clone();
+    let as_java = "-X schema.registry.protobuf.map.entries=skipped";
+    run("topic create bank -p 1");
+    refused("produce bank --schema --message A.In {}", "message index");
+    run(&format!(
+        r#"produce bank --schema --message A.Out {{"b":true}} {as_java}"#
+    ));
+    assert!(json_of("consume bank --last 1 --decode")["valueError"].is_string());
+    assert_eq!(
+        json_of(&format!("consume bank --last 1 --decode {as_java}"))["valueDecoded"],
+        json!({"b": true})
+    );
+
+    // The broker caches the answer for each kind of client.
+    for (agent, has_guid) in [("curl/8", true), ("Java/17", false), ("curl/8", true)] {
+        let mut visitor = Visitor::of(&Rest::of(&cluster, 1).address);
+        let reply = visitor
+            .send("GET", &format!("/schemas/ids/{id}"), &[("User-Agent", agent)], "")
+            .unwrap();
+        assert_eq!((reply.status, reply.body.contains("guid")), (200, has_guid));
+    }
+    // The warning is left out if the registry is slow.
+    wait_until("the warning about plain values", 120, || {
+        let said = klamm(&cluster, "produce bank text").stderr;
+        Ok(String::from_utf8_lossy(&said)
+            .contains("--schema encodes")
+            .then_some(()))
+    })
+    .unwrap();
 }
