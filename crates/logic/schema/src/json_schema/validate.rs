@@ -1,6 +1,6 @@
 //! Checks a value against a graph.
 //!
-//! SCH-5: a rule that isn't evaluated, such as `format` or a look-behind, makes no good record fail. So `false` means
+//! A rule that isn't evaluated, such as `format` or a look-behind, makes no good record fail (SCH-5). So `false` means
 //! that the value surely doesn't fit, and `true` that it may fit. A `true` that rests on such a rule raises a count of
 //! doubts. `not`, `oneOf`, `if` and `maxContains` can turn a fit into a failure, and do so only for a fit without doubt.
 
