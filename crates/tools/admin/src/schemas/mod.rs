@@ -25,4 +25,4 @@ pub use registry::{Registry, RegistryError};
 pub use route::NoRegistry;
 pub use settings::{URL, is_registry_key};
 pub(crate) use settings::{name_registry, registry_properties};
-pub use subjects::{Checked, Definition, LEVELS, Level, Reference, Registered, Summary, Version};
+pub use subjects::{Checked, Definition, LEVELS, Level, Reference, Registered, Summary, Version, subject_and_version};

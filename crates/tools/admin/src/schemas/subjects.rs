@@ -324,6 +324,15 @@ impl Registry {
     }
 }
 
+/// Splits `SUBJECT[@VERSION]`. `None` is the latest version.
+pub fn subject_and_version(text: &str) -> (&str, Option<i32>) {
+    match text.rsplit_once('@') {
+        Some((subject, "latest")) => (subject, None),
+        Some((subject, number)) => number.parse().map_or((text, None), |number| (subject, Some(number))),
+        None => (text, None),
+    }
+}
+
 /// `None` if the registry lacks the subject, version or configuration. A plain 404 from a wrong URL stays an error.
 fn unless_missing<T>(answer: Result<T>) -> Result<Option<T>> {
     match answer {

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use super::route::would_expose;
-use super::{Decoder, Framed, Registry};
+use super::{Decoder, Framed, Registry, subject_and_version};
 use crate::connection::Connection;
 
 const SCRAM: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.username=a\nsasl.password=b";
@@ -154,9 +154,15 @@ async fn records_are_decoded_with_references_and_each_schema_is_fetched_once() {
 
 #[test]
 fn a_printed_command_names_the_registry_without_its_password() {
-    let registry = Some("http://ann:secret@r:1".to_owned());
     let connection = Connection::to("h:1".to_owned(), std::time::Duration::ZERO);
-    let connection = RegistryOption { registry }.applied_to(&connection).unwrap();
+    let connection = connection.with_registry("http://ann:secret@r:1").unwrap();
     let line = crate::command_line::CommandLine::new(&connection, ["schema", "list"]);
     assert_eq!(line.to_string(), "klamm schema list --registry http://r:1 -b h:1");
+}
+
+#[test]
+fn a_subject_may_hold_an_at_sign() {
+    assert_eq!(subject_and_version("a@b@2"), ("a@b", Some(2)));
+    assert_eq!(subject_and_version("a@b"), ("a@b", None));
+    assert_eq!(subject_and_version("a@2@latest"), ("a@2", None));
 }

@@ -4,7 +4,7 @@ use std::sync::Once;
 use std::time::Duration;
 
 use admin::connection::Connection;
-use admin::schemas::{Encoder, Registry, RegistryError};
+use admin::schemas::{Encoder, Registry, RegistryError, subject_and_version};
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use schema::framing::{VALUE_HEADER, split};
@@ -14,7 +14,6 @@ use tokio::time::timeout;
 use types::shell;
 
 use super::input::Record;
-use crate::schemas::subject_and_version;
 
 /// How long plain records wait for the registry, which is asked only for a warning.
 const LOOKUP_WAIT: Duration = Duration::from_secs(1);

@@ -27,15 +27,6 @@ impl Common {
     }
 }
 
-/// Splits `SUBJECT[@VERSION]`. `None` is the latest version.
-pub(crate) fn subject_and_version(text: &str) -> (&str, Option<i32>) {
-    match text.rsplit_once('@') {
-        Some((subject, "latest")) => (subject, None),
-        Some((subject, number)) => number.parse().map_or((text, None), |number| (subject, Some(number))),
-        None => (text, None),
-    }
-}
-
 /// The text of a schema's file, with line feeds whatever the editor wrote. `-` is standard input.
 pub(super) fn read_schema(file: &Path) -> Result<String> {
     let text = read_text(if file == Path::new("-") {
@@ -82,12 +73,5 @@ mod tests {
         ] {
             assert_eq!(format_of(Path::new(file), text).ok(), expected, "{file} {text}");
         }
-    }
-
-    #[test]
-    fn a_subject_may_hold_an_at_sign() {
-        assert_eq!(subject_and_version("a@b@2"), ("a@b", Some(2)));
-        assert_eq!(subject_and_version("a@b"), ("a@b", None));
-        assert_eq!(subject_and_version("a@2@latest"), ("a@2", None));
     }
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use admin::printable::printable;
-use admin::schemas::{Definition, LEVELS, Level, Reference, Registered, Registry};
+use admin::schemas::{Definition, LEVELS, Level, Reference, Registered, Registry, subject_and_version};
 use admin::words::{join_ids, or_dash};
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
@@ -12,7 +12,7 @@ use serde_json::json;
 use terminal::output::{note, table};
 use terminal::pair::parse_pair;
 
-use super::arguments::{Common, format_of, read_schema, subject_and_version};
+use super::arguments::{Common, format_of, read_schema};
 use crate::question::confirm;
 
 /// `klamm schema register` and `klamm schema check`.

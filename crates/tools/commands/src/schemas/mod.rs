@@ -5,5 +5,4 @@ mod change;
 mod schema_command;
 mod show;
 
-pub(crate) use arguments::subject_and_version;
 pub use schema_command::SchemaCommand;
