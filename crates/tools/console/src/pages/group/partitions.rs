@@ -22,8 +22,8 @@ pub(super) fn topics(visit: &Visit, answer: &GroupAnswer) -> Markup {
         Column::main("Topic"),
         Column::main("Share of the unread records").wide(),
         Column::number("Partitions").wide(),
-        Column::number("Lag"),
-        Column::number("Records").wide(),
+        Column::number("Behind"),
+        Column::number("Lag").wide(),
         Column::number("Actions").unlabelled(),
     ];
     let table = Table::new(&visit.url, "Lag by topic", "").prefixed("topics-");
@@ -68,8 +68,8 @@ pub(super) fn partitions(visit: &Visit, answer: &GroupAnswer) -> Markup {
         Column::main("From log start to end").wide(),
         Column::number(if is_queue { "Start" } else { "Committed" }).wide(),
         Column::number("End").wide(),
-        Column::number("Lag").by("lag"),
-        Column::number("Records").by("records"),
+        Column::number("Behind").by("lag"),
+        Column::number("Lag").by("records"),
         if is_queue {
             Column::number("Members")
         } else {

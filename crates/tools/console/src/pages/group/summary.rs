@@ -12,7 +12,7 @@ use crate::url;
 /// A chart covers the sampled time, and at least this.
 const SPAN_MIN_MS: i64 = 4_000;
 const POINTS: i64 = 121;
-const LABELS: [&str; 4] = ["Lag", "Records behind", "Members", "Coordinator"];
+const LABELS: [&str; 4] = ["Behind", "Lag in records", "Members", "Coordinator"];
 
 /// Holds the place of the figures.
 pub(super) fn loading() -> Markup {
@@ -76,9 +76,9 @@ pub(super) fn charts(answer: &GroupAnswer) -> Markup {
         @if lag != Lag::UNKNOWN {
             div.columns {
                 @if lag.known_age_ms().is_some() || has_ages() {
-                    (chart("Lag in time", Unit::Milliseconds, Lag::known_age_ms))
+                    (chart("Time behind", Unit::Milliseconds, Lag::known_age_ms))
                 } @else {
-                    (Card::new("Lag in time").with(ui::empty(Icon::Info, "Only a lower bound", html! { p { (why) } })))
+                    (Card::new("Time behind").with(ui::empty(Icon::Info, "Only a lower bound", html! { p { (why) } })))
                 }
                 (chart("Lag in records", Unit::Records, Lag::known_records))
             }

@@ -24,7 +24,7 @@ pub(crate) fn lag_time(lag: Lag) -> Markup {
         } @else if lag.records == 0 {
             span.muted { "none" }
         } @else {
-            span title={ (source) ". " (format::plural(lag.records, "record")) " behind." } {
+            span title={ (source) ". The lag is " (format::plural(lag.records, "record")) "." } {
                 @match (lag.age_ms, lag.precision) {
                     (0..1_000, Precision::AtLeast) => span.muted { "unknown" },
                     (0..1_000, _) => "< 1 s",

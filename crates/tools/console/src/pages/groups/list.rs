@@ -63,9 +63,9 @@ fn figures(sample: Option<&GroupsSample>) -> Markup {
     };
     let described = sample.filter(|sample| sample.is_described);
     let worst = match described.map(GroupsSample::worst) {
-        None => Stat::new("Worst lag", ui::loading()).remark("the oldest unread record"),
-        Some(None) => Stat::new("Worst lag", cells::lag_time(Lag::default())).remark("no record is unread"),
-        Some(Some((group, lag))) => Stat::new("Worst lag", cells::lag_time(lag)).remark(link(group, "")),
+        None => Stat::new("Furthest behind", ui::loading()).remark("the oldest unread record"),
+        Some(None) => Stat::new("Furthest behind", cells::lag_time(Lag::default())).remark("no record is unread"),
+        Some(Some((group, lag))) => Stat::new("Furthest behind", cells::lag_time(lag)).remark(link(group, "")),
     };
     let is_held = |group: &Group| matches!(group.trend, Trend::Stalled { .. } | Trend::Held(_));
     let active = count(sample, |group| !group.listed.is_empty());
@@ -127,8 +127,8 @@ fn table(visit: &Visit, sample: &GroupsSample, topic: Option<&str>) -> Markup {
         Column::text("Type").by("type").wide(),
         Column::text("State").by("state").wide(),
         Column::number("Members").by("members").wide(),
-        Column::number("Lag").by("lag"),
-        Column::number("Records").by("records").wide(),
+        Column::number("Behind").by("lag"),
+        Column::number("Lag").by("records").wide(),
         Column::text("Lag over time").unlabelled().wide(),
         Column::text(if topic.is_some() {
             "Trend in all topics"

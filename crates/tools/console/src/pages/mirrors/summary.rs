@@ -55,7 +55,7 @@ fn pace(mirror: &MirrorStatus) -> Stat {
 
 fn lag(totals: &Totals) -> Stat {
     let records = records_behind(totals).map(|records| plural(records, "record"));
-    Stat::new("Lag", seconds(totals.lag_seconds)).remark(records.as_deref().unwrap_or("records unknown"))
+    Stat::new("Behind", seconds(totals.lag_seconds)).remark(records.as_deref().unwrap_or("records unknown"))
 }
 
 /// The records to copy. A 0 is only the source's last word while a partition doesn't follow, so it counts as unknown.

@@ -37,8 +37,8 @@ pub(super) fn card(at: &Url, mirror: &MirrorStatus) -> Markup {
         Column::number("Partitions").wide(),
         Column::number("Size").by("size").wide(),
         Column::number("To copy").by("left").wide(),
-        Column::number("Records behind").by("records").wide(),
-        Column::number("Lag").by("lag"),
+        Column::number("Lag").by("records").wide(),
+        Column::number("Behind").by("lag"),
     ];
     Card::default().with(table.render(columns, &rows, |topic| cells(topic)))
 }

@@ -75,7 +75,7 @@ fn stored(snapshot: &Snapshot) -> Stat {
 }
 
 fn lag(snapshot: &Snapshot) -> Stat {
-    const LABEL: &str = "Worst lag";
+    const LABEL: &str = "Furthest behind";
     match &snapshot.groups {
         Some(Err(problem)) => unknown_figure(LABEL, problem.clone()),
         Some(Ok(groups)) if groups.is_described => match groups.worst() {

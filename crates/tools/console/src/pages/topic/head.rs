@@ -47,7 +47,7 @@ pub(super) fn figures(topic: &Summary<'_>, stored: Option<u64>, configs: Option<
             @if let Some(stored) = stored { (format::bytes(stored)) " on disks" }
         }),
         Stat::new("Retention", kept).remark(kept_remark),
-        Stat::new("Worst lag", figure(lag, loading.groups)).remark(reader),
+        Stat::new("Furthest behind", figure(lag, loading.groups)).remark(reader),
     ])
 }
 

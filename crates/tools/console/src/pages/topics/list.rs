@@ -90,7 +90,7 @@ fn list(visit: &Visit, snapshot: &Snapshot, mut topics: Vec<&TopicDescription>) 
         Column::number("Records/s").by("rate"),
         Column::text("Recent traffic").unlabelled().wide(),
         Column::number("Groups").by("groups").wide(),
-        Column::number("Worst lag").by("lag").wide(),
+        Column::number("Furthest behind").by("lag").wide(),
     ];
     table.render(columns, &topics, |topic| {
         cells(&Summary::of(snapshot, topic), &snapshot.sparkline(&topic.topic))
