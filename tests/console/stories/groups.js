@@ -89,6 +89,34 @@ export default [
     },
   },
   {
+    name: "a stopped nightly job is no problem until it loses records",
+    async run(stage) {
+      const node = stage.own(await Nodes.start({ count: 1 }));
+      await node.run("topic create orders --partitions 2");
+      const old = JSON.stringify({ value: "unread", timestamp: Date.now() - 9 * 3_600_000 });
+      await node.run("produce orders --partition 0 --input json", `${old}\n`.repeat(7));
+      await node.run("produce orders --partition 1", "without a commit\n");
+      await until("a coordinator", () => node.run("group reset-offsets nightly -t orders:0 --to-earliest --execute"));
+      const page = await stage.open(stage.own(await startConsole(node)).origin);
+      const groups = page.locator("#troubled-groups");
+      await see(groups.locator(".plain"), "Stopped, with records waiting: nightly (9 h");
+      // A busy machine makes clients wait, which has a headline of its own.
+      await see(page.locator(".headline"), /The cluster is healthy|Nothing has failed/);
+      assert.equal(await groups.locator(".warning").count(), 0);
+      await inspectPage(stage, page);
+
+      await groups.getByRole("link", { name: "nightly" }).click();
+      await see(page.locator("main"), /Behind\s*9 h/, /Lag in records\s*7/, "Not checked: the lag in orders-1");
+      await inspectPage(stage, page);
+
+      await node.run("topic empty orders --yes");
+      await node.run("produce orders --partition 0 --input json", old);
+      await page.goto("/");
+      await see(page.locator(".headline.warning"), "1 group has a problem");
+      await see(groups.locator(".warning"), /nightly \(.*deleted/);
+    },
+  },
+  {
     name: "undo two wrong resets, and bring a deleted group back",
     async run(stage) {
       const node = stage.own(await Nodes.start({ count: 1 }));

@@ -149,6 +149,7 @@ fn a_consumer_that_commits_without_joining_is_not_absent() {
     story.gives(&[NoMembers], "");
     story.log.as_mut().unwrap().start = 5_000;
     story.gives(&[NoMembers, RecordsDeleted], "");
+    assert_eq!(story.diagnosis().needs_care().unwrap().kind, RecordsDeleted);
 }
 
 #[test]

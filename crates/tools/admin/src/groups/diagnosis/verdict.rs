@@ -124,10 +124,11 @@ impl CauseKind {
 }
 
 impl Diagnosis {
-    /// The first cause that won't pass by itself. Rebalances do no harm while the group keeps up.
+    /// The first cause that won't pass by itself. Rebalances do no harm while the group keeps up, and a
+    /// scheduled job has no members between its runs.
     pub fn needs_care(&self) -> Option<&Cause> {
         self.causes.iter().find(|cause| match cause.kind {
-            CauseKind::CatchingUp => false,
+            CauseKind::CatchingUp | CauseKind::NoMembers => false,
             CauseKind::Rebalances => self.is_behind,
             _ => true,
         })

@@ -37,7 +37,7 @@ fn note(visit: &Visit, group: &str, cause: &Cause) -> Markup {
         }
         _ => html! {},
     };
-    let tone = if cause.kind == CauseKind::CatchingUp {
+    let tone = if matches!(cause.kind, CauseKind::CatchingUp | CauseKind::NoMembers) {
         Tone::Plain
     } else {
         Tone::Warning

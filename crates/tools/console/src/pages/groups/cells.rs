@@ -1,6 +1,6 @@
 //! A group's state, lag and trend, each small enough for a cell.
 
-use admin::groups::ListedGroup;
+use admin::groups::{CauseKind, ListedGroup};
 use maud::{Markup, html};
 
 use crate::sampler::groups::{History, Lag, Precision, Trend};
@@ -100,7 +100,9 @@ pub(in crate::pages) fn duration(ms: u64) -> String {
 
 fn tone(trend: Trend) -> Tone {
     match trend {
-        Trend::Unknown | Trend::Idle | Trend::KeepsUp | Trend::Steady => Tone::Plain,
+        Trend::Unknown | Trend::Idle | Trend::KeepsUp | Trend::Steady | Trend::Held(CauseKind::NoMembers) => {
+            Tone::Plain
+        }
         Trend::CatchesUp { .. } => Tone::Good,
         Trend::FallsBehind | Trend::Stalled { .. } | Trend::Held(_) => Tone::Warning,
     }

@@ -67,7 +67,7 @@ fn figures(sample: Option<&GroupsSample>) -> Markup {
         Some(None) => Stat::new("Furthest behind", cells::lag_time(Lag::default())).remark("no record is unread"),
         Some(Some((group, lag))) => Stat::new("Furthest behind", cells::lag_time(lag)).remark(link(group, "")),
     };
-    let is_held = |group: &Group| matches!(group.trend, Trend::Stalled { .. } | Trend::Held(_));
+    let is_held = |group: &Group| matches!(group.trend, Trend::Stalled { .. } | Trend::Held(_)) && !group.is_stopped();
     let active = count(sample, |group| !group.listed.is_empty());
     ui::stats([
         Stat::new("Groups", count(sample, |_| true)).remark(html! { (active) " with members" }),

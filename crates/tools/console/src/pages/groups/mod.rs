@@ -7,4 +7,4 @@ mod verdict;
 
 pub(crate) use cells::lag_time;
 pub(crate) use list::{of_topic, page};
-pub(crate) use verdict::{needing_care, verdict};
+pub(crate) use verdict::{needing_care, stopped, verdict};

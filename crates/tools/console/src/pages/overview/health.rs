@@ -75,6 +75,8 @@ fn without_problems(snapshot: &Snapshot) -> (Tone, String, String) {
                     None if is_overloaded(snapshot) => {
                         (Tone::Warning, "Nothing has failed, but clients wait.".to_owned())
                     }
+                    // A stopped group may be waiting for its next run, or may have crashed.
+                    None if !groups::stopped(snapshot).is_empty() => (Tone::Good, "The cluster is healthy.".to_owned()),
                     None => (Tone::Good, "All is well.".to_owned()),
                 };
                 return (tone, verdict, detail);

@@ -297,12 +297,27 @@ fn subject(
         };
         Some((place.clone(), partition))
     });
+    let mut partitions = BTreeMap::from_iter(partitions);
+    // A stopped group has no assignment that would name its partitions without a commit.
+    if group.members.as_ref().is_some_and(Vec::is_empty) {
+        let topics = BTreeSet::from_iter(group.partitions.keys().map(|place| &place.0));
+        for topic in topics.into_iter().filter_map(|name| snapshot.topic(name)) {
+            for one in &topic.partitions {
+                let place = (topic.topic.clone(), one.partition);
+                partitions.entry(place).or_insert_with(|| SubjectPartition {
+                    leader: one.leader,
+                    end: snapshot.extent(&topic.topic, one.partition).end_offset,
+                    ..SubjectPartition::default()
+                });
+            }
+        }
+    }
     Subject {
         group: listed.group.clone(),
         state: listed.state.clone(),
         coordinator: listed.coordinator,
         members: group.members.clone(),
-        partitions: partitions.collect(),
+        partitions,
     }
 }
 

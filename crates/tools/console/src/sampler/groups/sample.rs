@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use admin::brokers::Brokers;
-use admin::groups::{Diagnosis, ListedGroup};
+use admin::groups::{CauseKind, Diagnosis, ListedGroup};
 use parking_lot::Mutex;
 
 use super::history::History;
@@ -36,6 +36,14 @@ pub(crate) struct Group {
     pub(crate) diagnosis: Arc<Diagnosis>,
     /// The lag over time.
     pub(crate) history: Arc<History>,
+}
+
+impl Group {
+    /// Whether records wait only because no consumer runs. That may be a failure, or a job between its runs.
+    pub(crate) fn is_stopped(&self) -> bool {
+        let stands = matches!(self.trend, Trend::Held(CauseKind::NoMembers) | Trend::Stalled { .. });
+        stands && self.listed.is_empty()
+    }
 }
 
 /// The groups that read one topic.

@@ -46,8 +46,9 @@ pub(crate) enum Trend {
 
 impl Trend {
     /// The trend in the light of the diagnosis. The samples decide the direction, because they need no timestamps.
+    /// Any other cause says more than missing members.
     pub(super) fn explained_by(self, diagnosis: &Diagnosis) -> Self {
-        let Some(cause) = diagnosis.causes.first() else {
+        let Some(cause) = diagnosis.causes.iter().min_by_key(|it| it.kind == CauseKind::NoMembers) else {
             return self;
         };
         match (cause.kind, self) {
