@@ -65,7 +65,23 @@ function keepText(event) {
   question.scrollIntoView({ block: "nearest" });
 }
 
+/**
+ * Puts a button's example into the field that it names.
+ * @param {MouseEvent} event
+ */
+function fill(event) {
+  const button = around(event, "[data-fill]");
+  if (!(button instanceof HTMLButtonElement) || !button.form) return;
+  const field = button.form.elements.namedItem(button.dataset.fill ?? "");
+  if (!(field instanceof HTMLInputElement || field instanceof HTMLTextAreaElement)) return;
+  field.value = field instanceof HTMLInputElement ? button.value.replace(/\n\s+|\n/g, "") : button.value;
+  field.setSelectionRange(0, 0);
+  field.focus();
+  void preview(button.form);
+}
+
 export function watchForms() {
+  document.addEventListener("click", fill);
   document.addEventListener("keydown", keepText);
   document.addEventListener("input", (event) => {
     const form = around(event, "form[data-filter], form[data-preview]");

@@ -12,6 +12,8 @@ pub(super) struct Draft {
     pub(super) title: String,
     pub(super) verb: String,
     pub(super) fields: Markup,
+    /// Begins the preview, with or without a plan.
+    pub(super) context: Markup,
     pub(super) is_dangerous: bool,
     pub(super) confirmation: Option<String>,
     pub(super) plan: Result<Plan, Hold>,
@@ -56,10 +58,16 @@ impl Draft {
             title: title.into(),
             verb: verb.into(),
             fields,
+            context: Markup::default(),
             is_dangerous: false,
             confirmation: None,
             plan,
         }
+    }
+
+    /// Sets what the preview shows even while the change can't be applied.
+    pub(super) fn with_context(self, context: Markup) -> Self {
+        Self { context, ..self }
     }
 
     /// Marks a change that destroys something.

@@ -96,7 +96,7 @@ async fn conclude(visit: &Visit, form: &Form<'_>, draft: Draft) -> Outcome {
         url: &visit.url,
         title: &draft.title,
         fields: draft.fields,
-        preview: html! { (preview) input type="hidden" name=(SEEN) value=[stamp]; },
+        preview: html! { (draft.context) (preview) input type="hidden" name=(SEEN) value=[stamp]; },
         confirmation,
         error: error.as_deref(),
         verb: &draft.verb,

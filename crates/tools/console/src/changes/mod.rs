@@ -14,6 +14,7 @@ mod delivery;
 mod draft;
 mod effect;
 mod empty_topic;
+mod encoding;
 mod form;
 mod frame;
 mod groups;

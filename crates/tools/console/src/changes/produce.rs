@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use admin::key_places::Partitioner;
-use bytes::Bytes;
 use maud::html;
 use records::{Compression, NewRecord, RecordHeader};
 use terminal::pair::parse_pair;
@@ -12,11 +11,13 @@ use types::TimestampMs;
 use super::delivery::Delivery;
 use super::draft::{Draft, Hold, Plan};
 use super::effect::warning;
+use super::encoding::{Encoding, KEY, Presence, VALUE};
 use super::form::Form;
 use super::topics::described;
 use crate::command_line::CommandLine;
 use crate::sampler::now_ms;
 use crate::ui::form::{Field, checkbox};
+use crate::ui::format;
 use crate::visit::Visit;
 
 /// A longer value gets no command line, because nobody would read it.
@@ -33,30 +34,48 @@ struct Entered {
 
 /// `produce`.
 pub(super) async fn produce(visit: &Visit, form: &Form<'_>) -> Draft {
+    let (key, value) = tokio::join!(
+        Encoding::of(&visit.viewer, form, KEY),
+        Encoding::of(&visit.viewer, form, VALUE)
+    );
+    let (expected, rows) = if value.is_plain() {
+        ("Text or JSON", 6)
+    } else {
+        ("JSON", 8)
+    };
     let fields = html! {
         div.fields {
             (Field::new("key", "Key").placeholder("None").text(form.raw("key")))
             (Field::new("partition", "Partition").placeholder("By the key").number(form.text("partition")))
         }
         div.unless-tombstone {
-            (Field::new("value", "Value").placeholder("Text or JSON").area(form.raw("value"), 6))
+            (Field::new("value", "Value").placeholder(expected).area(form.raw("value"), rows))
             div.if-empty { (checkbox("empty", "Write an empty value", form.is_on("empty"))) }
         }
         (checkbox("tombstone", "Tombstone: a record without a value", form.is_on("tombstone")))
         (Field::new("headers", "Headers").placeholder("source=web").hint("One name=value in each line.")
             .area(form.raw("headers"), 2))
+        @if value.presence != Presence::NoRegistry {
+            details.options open[key.is_customized() || value.is_customized()] {
+                summary { "Schema options" }
+                (key.fields()) (value.fields())
+                p.muted { "SUBJECT@VERSION chooses an earlier version." }
+            }
+        }
     };
-    let plan = plan(visit, form).await;
-    Draft::new(format!("Produce to {}", form.subject("topic")), "Produce", fields, plan)
+    let schemas = html! { (key.description()) @if !form.is_on("tombstone") { (value.description()) } };
+    let plan = plan(visit, form, &key, &value).await;
+    Draft::new(format!("Produce to {}", form.subject("topic")), "Produce", fields, plan).with_context(schemas)
 }
 
-async fn plan(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
+async fn plan(visit: &Visit, form: &Form<'_>, key: &Encoding<'_>, value: &Encoding<'_>) -> Result<Plan, Hold> {
     let (viewer, topic) = (Arc::clone(&visit.viewer), described(visit, form).await?);
     let mut entered = Entered::of(form)?;
-    let delivery = Delivery::plan(&viewer, form, &topic, entered.clone().into_record(), entered.partition).await?;
-    // The command looks for the key of a tombstone, but places a value as Java's client does.
-    if let (Some(key), Some(_), None) = (&entered.key, &entered.value, entered.partition) {
-        let by_command = Partitioner::Murmur2.partition(key.as_bytes(), topic.partitions.len());
+    let record = entered.clone().into_record(key, value).await?;
+    let delivery = Delivery::plan(&viewer, form, &topic, record.clone(), entered.partition).await?;
+    // The command places a record as Java's client does, except for a tombstone in a compacted topic.
+    if let (Some(key), None) = (&record.key, entered.partition) {
+        let by_command = Partitioner::Murmur2.partition(key, topic.partitions.len());
         entered.partition = delivery
             .partitions
             .first()
@@ -66,12 +85,31 @@ async fn plan(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
     let is_broken_json = entered.value.as_deref().is_some_and(|value| {
         value.trim_start().starts_with('{') && serde_json::from_str::<serde::de::IgnoredAny>(value).is_err()
     });
+    let used = Vec::from_iter(
+        [record.key.and(Some(key)), record.value.and(Some(value))]
+            .into_iter()
+            .flatten(),
+    );
+    let doubt = used.iter().find_map(|part| part.doubt());
+    let doubt = doubt.map(|why| format!("The topic's schema couldn't be looked up, so plain text is written.\n{why}"));
     let effect = html! {
         (delivery.effect)
-        @if is_broken_json { (warning("The value isn't valid JSON. It is written anyway.")) }
+        @if is_broken_json && value.is_plain() { (warning("The value isn't valid JSON. It is written anyway.")) }
+        @for part in &used { (part.warnings()) }
+        @if let Some(doubt) = &doubt { (warning(html! { p.lines { (format::prose(doubt)) } })) }
     };
-    let command = entered.command(CommandLine::new(&viewer, ["produce"]).name(&topic.topic));
-    let premise = delivery.premise();
+    let line = CommandLine::new(&viewer, ["produce"]).name(&topic.topic);
+    let line = used.iter().fold(line, |line, part| part.options(line));
+    if !value.is_plain() {
+        // The layout of JSON doesn't matter to a schema, and its strings have no line feeds.
+        entered.value = entered.value.map(|json| json.lines().map(str::trim).collect());
+    }
+    // `--partition` takes only one.
+    let command = entered.command(line).filter(|_| delivery.partitions.len() == 1);
+    let mut premise = delivery.premise();
+    if doubt.is_some() {
+        premise.get_or_insert_default().push_str(" unknown schema");
+    }
     Ok(Plan::new(effect, command, delivery.send(viewer, Compression::None)).resting_on(premise))
 }
 
@@ -107,17 +145,18 @@ impl Entered {
         Some(line.options("--partition", self.partition))
     }
 
-    fn into_record(self) -> NewRecord {
+    async fn into_record(self, key: &Encoding<'_>, value: &Encoding<'_>) -> Result<NewRecord, Hold> {
+        let (key, value) = (key.encode(self.key).await?, value.encode(self.value).await?);
         let headers = self.headers.into_iter().map(|(key, value)| RecordHeader {
             key: key.into(),
             value: Some(value.into()),
         });
-        NewRecord {
+        Ok(NewRecord {
             timestamp: TimestampMs(now_ms()),
-            key: self.key.map(Bytes::from),
-            value: self.value.map(Bytes::from),
+            key,
+            value,
             headers: headers.collect(),
-        }
+        })
     }
 }
 
@@ -140,10 +179,7 @@ mod tests {
         };
         let fields = "key=+k&value=a%0D%0Ab+&headers=h%3D1%3D2%0D%0A%0D%0Ah%3D&partition=";
         assert_eq!(entered(fields).unwrap(), expected);
-        assert_eq!(
-            entered("key=&value=&empty=1").unwrap().into_record().value,
-            Some(Bytes::new())
-        );
+        assert_eq!(entered("key=&value=&empty=1").unwrap().value, Some(String::new()));
         assert_eq!(entered("key=k&value=x&tombstone=1").unwrap().value, None);
         for wrong in [
             "tombstone=1",

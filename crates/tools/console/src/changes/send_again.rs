@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use maud::html;
 use records::{Compression, NewRecord, Record};
+use schema::framing::{VALUE_HEADER, split};
 use types::{TimestampMs, TopicName};
 
 use super::acls::suggestions;
 use super::delivery::Delivery;
 use super::draft::{Draft, Hold, Plan};
 use super::effect::warning;
+use super::encoding::{Presence, unreadable};
 use super::form::Form;
 use super::topics::described_by_name;
 use crate::messages::{Standing, record_at};
@@ -63,6 +65,14 @@ async fn plan(visit: &Visit, form: &Form<'_>, target: &str) -> Result<Plan, Hold
     let (header_count, origin) = (copy.headers.len(), origin_of(&copy).filter(|origin| origin != target));
     let own = (target == form.subject("topic")).then_some(stored.partition);
     let partition = form.number("partition", "The partition")?.or(own);
+    let subject = format!("{target}-value");
+    let is_plain = copy.value.as_ref().is_some_and(|value| split(value, None).is_none())
+        && copy.headers.iter().all(|header| header.key != VALUE_HEADER.as_bytes());
+    let lacks_schema = is_plain
+        && matches!(
+            Presence::of(&visit.viewer, form, &subject).await,
+            Presence::Present { .. }
+        );
     let delivery = Delivery::plan(&visit.viewer, form, &topic, copy, partition).await?;
     let effect = html! {
         (delivery.effect)
@@ -71,6 +81,7 @@ async fn plan(visit: &Visit, form: &Form<'_>, target: &str) -> Result<Plan, Hold
             ". It gets the present time, and in a compacted topic it becomes the key's newest record."
         }
         @if let Some(origin) = origin { p.muted { "A header says that this is a dead letter from " code { (format::name(&origin)) } "." } }
+        @if lacks_schema { (unreadable(&subject)) }
         @if stored.standing != Standing::Committed {
             (warning("The record's transaction isn't known to be committed. All consumers will get the copy."))
         }
