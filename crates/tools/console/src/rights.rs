@@ -1,6 +1,7 @@
 //! Which changes a page offers to its user. The cluster says what the user may do (KIP-430).
 //!
-//! A button is left out only after a clear no. The cluster alone refuses a change.
+//! A button is left out only after a clear no. The cluster alone refuses a change, except for one that it never sees:
+//! a schema for a registry with a login of its own.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,6 +67,13 @@ impl Rights {
             Subject::Group(name) => rights.group = Some(authorized_operations(&mut brokers, &name).await?),
         }
         Ok(rights)
+    }
+
+    /// Whether the cluster clearly allows the user to write to this topic, or to configure the whole cluster.
+    pub(crate) async fn may_register(viewer: Arc<Viewer>, topic: &str) -> Answer<bool> {
+        let rights = Self::load(viewer, Subject::Topic(topic.to_owned())).await?;
+        let has = |bits: Option<i32>, operation: Operation| bits.is_some_and(|it| it > 0 && it & operation.bit() != 0);
+        Ok(has(rights.topic, Operation::Write) || has(rights.cluster, Operation::AlterConfigs))
     }
 
     /// Whether the cluster may accept this change from the user.

@@ -14,7 +14,7 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::route::Route;
-use super::settings::{URL, addresses_in};
+use super::settings::{Login, URL, addresses_in};
 use crate::connection::Connection;
 
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
@@ -71,6 +71,11 @@ impl Registry {
             timeout,
             route: Mutex::new(None),
         }
+    }
+
+    /// Whether this is the cluster's own registry, and knows the user by the cluster's login.
+    pub fn uses_cluster_login(&self) -> bool {
+        self.named_url().is_none() && matches!(Login::of(&self.connection.registry_properties()), Ok(None))
     }
 
     /// The addresses that the connection's properties name, without a login.

@@ -160,6 +160,12 @@ impl Registry {
             .await
     }
 
+    /// The subject's version that has this schema.
+    pub async fn find(&self, subject: &str, schema: &Definition) -> Result<Option<Version>> {
+        let path = format!("/subjects/{}", segment(subject)?);
+        unless_missing(self.call("POST", &path, Some(body_of(schema))).await)
+    }
+
     /// The schema that records name by this id.
     pub async fn definition(&self, id: SchemaId) -> Result<Definition> {
         let kind = if matches!(id, SchemaId::Guid(_)) {

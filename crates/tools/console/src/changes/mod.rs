@@ -20,6 +20,7 @@ mod frame;
 mod groups;
 mod leaders;
 mod produce;
+mod register_schema;
 mod send_again;
 mod table;
 mod topics;

@@ -4,7 +4,10 @@ use admin::balance::Job;
 
 use super::draft::Draft;
 use super::form::Form;
-use super::{acls, balance, config, empty_topic, groups, leaders, produce, send_again, topics, undelete_topic, users};
+use super::{
+    acls, balance, config, empty_topic, groups, leaders, produce, register_schema, send_again, topics, undelete_topic,
+    users,
+};
 use crate::url::DIALOG;
 use crate::visit::Visit;
 
@@ -19,6 +22,7 @@ pub(super) async fn draft(visit: &Visit, form: &Form<'_>) -> Option<Draft> {
         "edit-config" => Box::pin(config::edit(visit, form)).await,
         "produce" => Box::pin(produce::produce(visit, form)).await,
         "send-again" => Box::pin(send_again::send_again(visit, form)).await,
+        "register-schema" => Box::pin(register_schema::register_schema(visit, form)).await,
         "reset-offsets" => Box::pin(groups::reset_offsets(visit, form)).await,
         "delete-group" => Box::pin(groups::delete_group(visit, form)).await,
         "delete-offsets" => Box::pin(groups::delete_offsets(visit, form)).await,

@@ -14,6 +14,8 @@ use crate::visit::Visit;
 
 /// How soon a change shows. The registry's answer has the text of each subject's latest version.
 const MAX_AGE: Duration = Duration::from_secs(10);
+/// The formats, by their names in the API and for people.
+pub(crate) const TYPES: [(&str, &str); 3] = [("AVRO", "Avro"), ("PROTOBUF", "Protobuf"), ("JSON", "JSON Schema")];
 
 /// The subjects that the user may read.
 pub(crate) async fn page(visit: &Visit) -> Page {
@@ -24,12 +26,14 @@ pub(crate) async fn page(visit: &Visit) -> Page {
             subjects => Ok(Some(subjects?)),
         }
     };
-    let content = match at_hand(&visit.viewer, "subjects", MAX_AGE, load).await {
+    let subjects = at_hand(&visit.viewer, "subjects", MAX_AGE, load).await;
+    let has_registry = matches!(&subjects, Some(Ok(all)) if all.is_some());
+    let content = match subjects {
         None => html! { div.empty { (ui::loading()) } },
         Some(Err(problem)) => problem.render(),
         Some(Ok(subjects)) => match &*subjects {
             None => no_registry(),
-            Some(all) if all.is_empty() => no_subjects(visit, "orders"),
+            Some(all) if all.is_empty() => no_subjects(visit, None),
             Some(all) => subjects_table(visit, all),
         },
     };
@@ -38,7 +42,12 @@ pub(crate) async fn page(visit: &Visit) -> Page {
         (form::filter(&visit.url, &["sort"], form::search(&visit.url, "Search subjects")))
         (page.live("subjects", Card::default().with(content)))
     };
-    page.body(body)
+    page.actions(html! { @if has_registry { (register_button(visit, &[])) } })
+        .body(body)
+}
+
+fn register_button(visit: &Visit, parameters: &[(&str, &str)]) -> Markup {
+    ui::action(visit, "register-schema", parameters, Icon::Plus, "Register schema")
 }
 
 pub(super) fn no_registry() -> Markup {
@@ -51,23 +60,21 @@ pub(super) fn no_registry() -> Markup {
     )
 }
 
-pub(super) fn no_subjects(visit: &Visit, topic: &str) -> Markup {
+pub(super) fn no_subjects(visit: &Visit, topic: Option<&str>) -> Markup {
+    let subject = format!("{}-value", topic.unwrap_or("orders"));
     let register = CommandLine::new(&visit.viewer, ["schema", "register"]);
     let text = html! {
         p { "A subject appears here when a serializer or a command registers its first schema." }
-        (ui::command(register.name(format!("{topic}-value")).name("schema.avsc")))
+        (ui::command(register.name(&subject).name("schema.avsc")))
+        @if topic.is_some() { (register_button(visit, &[("to", &subject)])) }
     };
     ui::empty(Icon::Schemas, "No subjects", text)
 }
 
 /// The name of a format, as people write it.
 pub(super) fn type_name(schema_type: &str) -> Markup {
-    match schema_type {
-        "AVRO" => "Avro".render(),
-        "PROTOBUF" => "Protobuf".render(),
-        "JSON" => "JSON Schema".render(),
-        other => format::name(other).render(),
-    }
+    let known = TYPES.iter().find(|(name, _)| *name == schema_type);
+    format::name(known.map_or(schema_type, |(_, label)| label)).render()
 }
 
 pub(super) fn subjects_table(visit: &Visit, all: &[Summary]) -> Markup {

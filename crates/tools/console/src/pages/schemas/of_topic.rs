@@ -35,7 +35,7 @@ pub(crate) async fn tab(visit: &Visit, topic: &str) -> Markup {
         Some(Err(problem)) => problem.render(),
         Some(Ok(subjects)) => match &*subjects {
             None => return Card::default().with(no_registry()),
-            Some(all) if all.is_empty() => no_subjects(visit, topic),
+            Some(all) if all.is_empty() => no_subjects(visit, Some(topic)),
             Some(all) => subjects_table(visit, all),
         },
     };

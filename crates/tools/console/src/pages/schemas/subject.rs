@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use maud::{Markup, html};
 use schema::framing::SchemaId;
 
+use super::lines::{all_lines, counts};
 use super::list::type_name;
 use crate::command_line::CommandLine;
 use crate::pages::at_hand::at_hand;
@@ -22,8 +23,6 @@ use crate::visit::Visit;
 
 /// How soon a new version shows.
 const MAX_AGE: Duration = Duration::from_secs(3);
-/// The most lines of a schema on the page.
-const LINES_MAX: usize = 3000;
 /// The most links to versions or subjects in one line.
 const LINKS_MAX: usize = 20;
 
@@ -57,7 +56,17 @@ pub(crate) async fn page(visit: &Visit) -> Page {
         visit.url.get("subject").map_or_else(by_id, str::to_owned),
     );
     let body = page.live("schema", content);
-    page.body(body)
+    let edit = |subject| {
+        ui::action(
+            visit,
+            "register-schema",
+            &[("to", subject)],
+            Icon::Pencil,
+            "New version",
+        )
+    };
+    page.actions(visit.url.get("subject").map(edit).unwrap_or_default())
+        .body(body)
 }
 
 async fn load(viewer: &Viewer, asked: &Url) -> Answer<Shown> {
@@ -166,7 +175,6 @@ fn choice(this: &Url, key: &str, versions: &[i32], chosen: Option<i32>, near: i3
 
 fn text(visit: &Visit, shown: &Shown) -> Markup {
     let (viewer, subject) = (&visit.viewer, visit.url.get("subject").unwrap_or_default());
-    let count = |change: Change| shown.lines.iter().filter(|line| line.0 == change).count();
     let describe = CommandLine::new(viewer, ["schema", "describe"]);
     let plain = || {
         Card::new("Schema").aside(ui::copy(
@@ -176,31 +184,18 @@ fn text(visit: &Visit, shown: &Shown) -> Markup {
         ))
     };
     let (card, command) = match (shown.number, visit.url.parsed::<i32>("against")) {
-        (Some(number), Some(against)) => {
-            let (added, removed) = (format::plural(count(Change::Added), "line"), count(Change::Removed));
-            (
-                Card::new(format!("From version {against} to {number}"))
-                    .aside(format!("{added} added, {removed} removed")),
-                CommandLine::new(viewer, ["schema", "diff"])
-                    .name(subject)
-                    .name(against)
-                    .name(number),
-            )
-        }
+        (Some(number), Some(against)) => (
+            Card::new(format!("From version {against} to {number}")).aside(counts(&shown.lines)),
+            CommandLine::new(viewer, ["schema", "diff"])
+                .name(subject)
+                .name(against)
+                .name(number),
+        ),
         (Some(number), None) => (plain(), describe.name(subject).option("--version", number)),
         (None, _) => (plain(), describe.option("--id", shown.id)),
     };
     card.with(html! {
-        div.schema-text.mono {
-            @for (change, line) in shown.lines.iter().take(LINES_MAX) {
-                @match change {
-                    Change::Kept => div { (printable_lines(line)) },
-                    Change::Removed => del.bad { (printable_lines(line)) },
-                    Change::Added => ins.good { (printable_lines(line)) },
-                }
-            }
-        }
-        @if shown.lines.len() > LINES_MAX { p.muted { "These are the first " (format::exact(LINES_MAX)) " lines. The command shows all." } }
+        (all_lines(&shown.lines))
         (ui::command(command))
     })
 }
