@@ -10,6 +10,7 @@ import messages from "./stories/messages.js";
 import mirrors from "./stories/mirrors.js";
 import pages from "./stories/pages.js";
 import records from "./stories/records.js";
+import schemaChanges from "./stories/schema-changes.js";
 import schemas from "./stories/schemas.js";
 import search from "./stories/search.js";
 import security from "./stories/security.js";
@@ -31,6 +32,7 @@ const all = [
   security,
   sharing,
   schemas,
+  schemaChanges,
   failures,
   mirrors,
   balance,
