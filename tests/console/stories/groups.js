@@ -113,7 +113,7 @@ export default [
       await node.run("produce orders --partition 0 --input json", old);
       await page.goto("/");
       await see(page.locator(".headline.warning"), "1 group has a problem");
-      await see(groups.locator(".warning"), /nightly \(.*deleted/);
+      await see(groups.locator(".warning"), "nightly (missed records)");
     },
   },
   {

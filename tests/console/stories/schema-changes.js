@@ -27,9 +27,9 @@ async function start(stage) {
   const registry = `127.0.0.1:${await freePort()}`;
   const settings = [`klamm.schema.registry.listener=${registry}`];
   const node = stage.own(await Nodes.start({ count: 1, settings }));
+  const file = join(scratchFolder(), "schema");
   /** @type {(subject: string, type: string, text: string) => Promise<string>} */
   const register = (subject, type, text) => {
-    const file = join(scratchFolder(), "schema");
     writeFileSync(file, text);
     return node.run(["schema", "register", subject, file, "--type", type, "--timeout", "60s"]);
   };
@@ -231,7 +231,8 @@ export default [
       await run("user create ann", "password of ann\n");
       for (const right of ["read", "write"]) await run(`acl allow ann ${right} --topic ${right}`);
       const withoutLogin = join(scratchFolder(), "client.properties");
-      writeFileSync(withoutLogin, readFileSync(config, "utf8").replace(/^sasl\.(?!mechanism).*$/gm, ""));
+      const tls = readFileSync(config, "utf8").match(/^(ssl|bootstrap)\..*$/gm) ?? [];
+      writeFileSync(withoutLogin, ["security.protocol=SSL", ...tls].join("\n"));
       const words = `console --listen 127.0.0.1:0 --write --registry ${registry} --command-config`.split(" ");
       for (const { origin } of [dev, stage.own(await serve([...words, withoutLogin]))]) {
         const page = await stage.open(`${origin}/schemas`);
