@@ -182,12 +182,14 @@ export default [
       await see(preview.locator("ins"), note.doc);
       await inspectPage(stage, page);
 
-      await field("Schema").fill(order({ ...note, default: "" }));
+      await field("Schema").fill(`${order({ ...note, default: "" })}\n`);
       await see(preview, "klamm schema register orders-value schema.avsc", "1 line added, 0 removed");
       await register("orders-value", "avro", order({ name: "rival", type: "int", default: 0 }));
       await press("Register");
       await see(dialog, "Nothing was changed yet", "Compared with version 2");
       await see(preview.locator("del"), "rival");
+      const [alert, frame] = [await dialog.getByRole("alert").boundingBox(), await dialog.boundingBox()];
+      assert.ok(alert && frame && alert.y + alert.height <= frame.y + frame.height, "the refusal is in view");
       await inspectPage(stage, page);
       await press("Register");
       await see(page.locator("main"), "Registered version 3 of orders-value", note.doc);

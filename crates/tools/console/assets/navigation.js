@@ -37,6 +37,7 @@ export function presentOverlay() {
   if (shown instanceof HTMLDialogElement) {
     shown.removeAttribute("open");
     shown.showModal();
+    shown.querySelector("[role=alert]")?.scrollIntoView({ block: "center" });
     shown.onclose = closeOverlay;
   } else {
     const target = shown ?? opener;

@@ -14,6 +14,7 @@ use super::draft::{Done, Draft, Hold, Plan};
 use super::effect::{refused, warning};
 use super::form::Form;
 use crate::command_line::CommandLine;
+use crate::pages::access::words::capitalized;
 use crate::pages::schemas::{TYPES, changed_lines};
 use crate::problem::{Answer, Problem};
 use crate::rights::Rights;
@@ -142,7 +143,7 @@ impl Candidate {
             @if self.checked.first { (ui::note(Tone::Good, "The schema is valid, and becomes the subject's first version.")) }
             @else if self.level == "NONE" { (warning(format!("Not checked. {level}"))) }
             @else { (ui::note(Tone::Good, format!("Compatible. {level}"))) }
-            @for text in &self.checked.warnings { (warning(html! { p { (format::name(text)) } })) }
+            @for text in &self.checked.warnings { (warning(html! { p { (format::prose(&capitalized(text))) } })) }
         };
         let file = match Format::named(&self.definition.schema_type) {
             Some(Format::Protobuf) => "schema.proto",
@@ -154,7 +155,7 @@ impl Candidate {
             .name(file);
         let command = command.options("--reference", self.definition.references.iter().map(reference_text));
         // Producers may use a version at once. So the user must have seen this text against this version (CHANGE-2).
-        let premise = format!("{:?} {} {:?}", self.latest, self.level, self.definition);
+        let premise = format!("{:?} {} {}", self.latest, self.level, self.definition.schema.trim());
         Ok(Plan::new(effect, command, self.register(viewer)).resting_on(Some(premise)))
     }
 
