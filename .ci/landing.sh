@@ -42,6 +42,7 @@ section_build() {
   install_python_tools
   check 'ruff, mypy and shellcheck of tests/overload' bash tests/overload/run.sh lint
   check 'ruff, mypy and shellcheck of tests/scale' bash tests/scale/run.sh lint
+  check 'ruff, mypy and shellcheck of the released calls' bash tests/upgrade/calls/run.sh lint
 }
 
 # The site, all links to and in the manual, its summary, and the length of the guide's pages.
@@ -80,11 +81,13 @@ section_chaos() {
   step 'a restore from SeaweedFS' bash tests/bucket/run.sh short
 }
 
-# Kafka's recorded answers and tools. The newest clients in C, Java, Python and Go, also with TLS, SASL and ACLs. Kafka Streams.
+# Kafka's recorded answers and tools, and the recorded commands of our releases.
+# The newest clients in C, Java, Python and Go, also with TLS, SASL and ACLs. Kafka Streams.
 section_clients() {
   install_clients
   use_debug_binary
   step 'recorded differ' bash tests/compat/diff/run.sh
+  step 'released calls' bash tests/upgrade/calls/run.sh check
   step 'newest clients' bash tests/compat/run.sh --quick
   step serializers bash tests/compat/schemas/run.sh quick
 }
