@@ -1,0 +1,37 @@
+<!-- A project for the Spring Boot recipe of docs/guide/test-suites.md. -->
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>org.springframework.boot</groupId>
+    <artifactId>spring-boot-starter-parent</artifactId>
+    <version>4.0.0</version>
+    <relativePath/>
+  </parent>
+  <groupId>klamm</groupId>
+  <artifactId>spring-example</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency>
+      <groupId>${klamm.group}</groupId>
+      <artifactId>klamm-junit</artifactId>
+      <version>${klamm.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-kafka</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-test</artifactId>
+    </dependency>
+  </dependencies>
+  <repositories>
+    <repository>
+      <id>loopback</id>
+      <url>${klamm.repository}</url>
+    </repository>
+  </repositories>
+  <build>
+    <testSourceDirectory>.</testSourceDirectory>
+  </build>
+</project>
