@@ -94,12 +94,29 @@ install_nginx() {
   fi
 }
 
-# For tests/console. Playwright needs Node 20, and Debian 12 has 18.
+# For tests/packages/registries.sh. The registry is only unpacked, too.
+install_registry_tools() {
+  install curl curl
+  install zip zip
+  install gpg-agent gpg gpg-agent
+  PATH=$PATH:$tools/registry/usr/bin
+  if ! command -v docker-registry >/dev/null; then
+    mkdir -p "$tools/registry"
+    (cd "$logs" && apt-get update -qq && apt-get -qq download docker-registry && dpkg-deb -x docker-registry_*.deb "$tools/registry")
+  fi
+}
+
+# Playwright and Vitest need Node 20, and Debian 12 has 18.
+install_node_20() {
+  if ! { command -v npm && node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)'; } >/dev/null 2>&1; then
+    from_conda node-20 nodejs=20
+  fi
+}
+
+# For tests/console.
 install_browser() {
   install chromium chromium fonts-dejavu-core
-  if ! { command -v npm && node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)'; } >/dev/null 2>&1; then
-    from_conda node-22 'nodejs>=22.22'
-  fi
+  install_node_20
   bash tests/console/run.sh prepare
 }
 

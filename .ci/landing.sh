@@ -21,6 +21,7 @@ download() {
   bash tests/compat/run.sh --prepare --quick
   bash tests/compat/diff/run.sh --prepare
   bash tests/compat/schemas/run.sh prepare quick
+  bash tests/packages/suites/run.sh prepare
   install_s3_server
   install_browser
   start_docker
@@ -92,11 +93,14 @@ section_clients() {
   step serializers bash tests/compat/schemas/run.sh quick
 }
 
-# The types, lints and size of the console's script, and a few stories in Chromium.
+# The types, lints and size of the console's script, and a few stories in Chromium. The same tools check the packages for test suites.
 section_console() {
   install_browser
   use_debug_binary
   check "the console's script" bash tests/console/run.sh lint
+  install shellcheck shellcheck
+  install_python
+  check 'the linters of the packages for test suites' bash tests/packages/suites/run.sh lint
   step 'short stories' bash tests/console/run.sh short
 }
 

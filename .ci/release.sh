@@ -1,14 +1,20 @@
 # shellcheck shell=bash
 # Sourced by run. The long checks. Run a section when your work touches what it checks, and all of them before a release.
 # Nodes run the static binary of the packages. A section first builds it if the code has changed. Without that build, each section
-# must take less than 30 minutes on two cores.
+# must take less than 30 minutes on two cores. With PACKAGES=DIR, the sections test the files of `cargo xtask release` in DIR instead.
 
 # shellcheck disable=SC2034 # run reads it.
 sections=(build logic keeping processes damage queues ordered mirror bucket stores trust balance scale hosts growth costs overload differ clients schemas console image packages kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
-  KLAMM_BIN=$(cargo xtask static-binary)
+  if [ -n "${PACKAGES:-}" ]; then
+    mkdir -p "$CARGO_TARGET_DIR/shipped"
+    tar -xf "$PACKAGES"/klamm-*-linux-"$HOSTTYPE".tar.gz --strip-components=2 -C "$CARGO_TARGET_DIR/shipped" --wildcards '*/bin/klamm'
+    KLAMM_BIN=$CARGO_TARGET_DIR/shipped/klamm
+  else
+    KLAMM_BIN=$(cargo xtask static-binary)
+  fi
   export KLAMM_BIN
 }
 
@@ -125,6 +131,7 @@ section_stores() {
 
 # Restores and moves beside a second mishap, in the simulation.
 section_trust() {
+  install_compiler
   check '1,000 seeds that judge the checks' cargo xtask sim --release --trust --seeds 1000
 }
 
@@ -233,7 +240,7 @@ section_image() {
   step Testcontainers bash tests/compat/image/testcontainers.sh
 }
 
-# A dry run of the release. From each package: install, start, write, read, stop.
+# A dry run of the release. From each package: install, start, write, read, stop. The same from registries on loopback.
 # The programs of examples/ against `klamm dev` and PostgreSQL, with ruff and mypy.
 section_packages() {
   start_docker
@@ -242,7 +249,8 @@ section_packages() {
   install pgrep procps
   install ip iproute2
   install systemd-analyze systemd
-  install npm nodejs npm
+  install_registry_tools
+  install_node_20
   install_java
   install_python
   /usr/bin/python3 -c 'import yaml' 2>/dev/null || install no-yaml python3-yaml
@@ -251,6 +259,7 @@ section_packages() {
   compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || install no-initdb postgresql
   use_shipped_binary
   step packages bash tests/packages/run.sh
+  check 'the benchmark of a whole test runs' bash tests/packages/suites/run.sh bench --kafka-runs 1
   step examples bash tests/examples/run.sh
 }
 

@@ -103,30 +103,43 @@ test_helm() {
 }
 
 test_wheel() {
-  ip link set lo up
   python3 -m venv --without-pip venv
   python3 -m pip --python venv install -qq --no-index "$PACKAGES"/*linux*_"$HOSTTYPE".whl
   python3 "$here/survives_kill.py" venv/bin/klamm
   venv/bin/python -W error "$here/python_cluster.py"
   killed venv/bin/python -c 'import klamm, os; cluster = klamm.Cluster().start(); os.kill(os.getpid(), 9)'
+  # A CI service kills the whole process group.
+  killed venv/bin/python -c 'import klamm, os; os.setpgrp(); cluster = klamm.Cluster().start(); cluster.pause(1); os.killpg(0, 9)'
+  python3 -m pip --python venv install -qq --no-compile -r "$here/suites/requirements.txt" -r "$here/../compat/python/requirements.txt"
+  cp "$here"/suites/{test_cluster,whole_test}.py .
+  bash "$here/recipe.sh" test_orders.py
+  venv/bin/pytest --quiet --tb=short --strict-markers -W error --numprocesses=2 -k "not sixteen" test_*.py
+  venv/bin/pytest --quiet --tb=short -k sixteen test_cluster.py
 }
 
 test_npm() {
   echo '{}' >package.json
-  npm install --loglevel=error --no-audit --no-fund "$PACKAGES"/klamm-npm-*-linux-"$(node -p process.arch)".tgz typescript@5.6.3 @types/node@20.17.6
+  npm install --loglevel=error --no-audit --no-fund "$PACKAGES"/klamm-npm-*-linux-"$(node -p process.arch)".tgz typescript@5.6.3 @types/node@20.19.0 \
+    kafkajs@2.2.4 vitest@3.2.4 jest@30.2.0
   node_modules/.bin/klamm --version
-  cp "$here/node-cluster.mts" .
-  node_modules/.bin/tsc --strict --skipLibCheck --module nodenext --target es2022 --lib es2022 node-cluster.mts
+  cp "$here"/{node-cluster,suites/cluster.test}.mts .
+  bash "$here/recipe.sh" orders.test.mts orders.test.cjs
+  node_modules/.bin/tsc --strict --skipLibCheck --module nodenext --target es2022 --lib es2022 ./*.mts
   node node-cluster.mjs
+  node_modules/.bin/vitest run --silent --testTimeout=120000 .test.mts
+  node_modules/.bin/jest --silent orders.test.cjs
   node -e 'require("klamm").Cluster.start()'
-  killed node -e 'require("klamm").Cluster.start().then(() => process.kill(process.pid, 9))'
+  killed node -e 'require("klamm").Cluster.start().then((cluster) => cluster.pause(1)).then(() => process.kill(process.pid, 9))'
 }
 
 test_jar() { bash "$here/jar.sh" "$PACKAGES"/*.jar; }
 
-test_image() { bash "$here/images.sh" "$PACKAGES"; }
+test_image() { bash "$here/images.sh" "$PACKAGES" "$(dpkg --print-architecture)"; }
 
 test_release() { SYFT_CHECK_FOR_APP_UPDATE=false python3 "$here/release_files.py" "$PACKAGES"; }
 
-"test_$1"
+case $1 in
+  to-*) bash "$here/registries.sh" "$PACKAGES" "${1#to-}" ;;
+  *) "test_$1" ;;
+esac
 eventually nothing_is_left

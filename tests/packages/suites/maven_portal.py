@@ -1,0 +1,40 @@
+"""maven_portal.py PORT: a stand-in for Maven Central on loopback. It checks an uploaded bundle, and serves it from this directory."""
+
+import email
+import hashlib
+import io
+import subprocess
+import sys
+import zipfile
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from xml.etree import ElementTree
+
+
+def check(pom: Path) -> None:
+    project = ElementTree.parse(pom)
+    for field in ["name", "description", "url", "licenses/license/name", "developers/developer/name", "scm/connection", "scm/url"]:
+        assert project.findtext(field, namespaces={"": "http://maven.apache.org/POM/4.0.0"}), f"the POM lacks {field}"
+    assert project.findtext("{*}groupId") == ".".join(pom.parts[:-3])
+    for end in [".pom", ".jar", "-sources.jar", "-javadoc.jar"]:
+        file = pom.with_name(pom.stem + end)
+        subprocess.run(["gpg", "--verify", f"{file}.asc", file], check=True)
+        for digest in ["md5", "sha1"]:
+            assert Path(f"{file}.{digest}").read_text().strip() == hashlib.new(digest, file.read_bytes()).hexdigest()
+
+
+class Portal(SimpleHTTPRequestHandler):
+    def do_POST(self) -> None:
+        assert self.path.startswith("/api/v1/publisher/upload?") and self.headers["Authorization"] == "Bearer test"
+        form = email.message_from_bytes(self.headers.as_bytes() + self.rfile.read(int(self.headers["Content-Length"])))
+        (bundle,) = [part.get_payload(decode=True) for part in form.walk() if part.get_filename()]
+        assert isinstance(bundle, bytes)
+        zipfile.ZipFile(io.BytesIO(bundle)).extractall()
+        (pom,) = Path().rglob("*.pom")
+        check(pom)
+        self.send_response(201)
+        self.end_headers()
+
+
+if __name__ == "__main__":
+    ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Portal).serve_forever()
