@@ -7,7 +7,7 @@ on:
   workflow_call:
     inputs:
       release-section:
-        description: A section of the release check, which runs instead of the landing check
+        description: A section of the release check, which runs on the artifact `release` instead of the landing check
         type: string
 
 permissions:
@@ -19,9 +19,8 @@ concurrency:
 
 jobs:
   landing:
-    # The binary also runs in a Debian bookworm image, so the runner's glibc must not be newer than 2.36.
-    runs-on: ubuntu-22.04
-    timeout-minutes: ${{ inputs.release-section && 240 || 90 }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v4
         with:
@@ -32,19 +31,19 @@ jobs:
         with:
           go-version-file: tests/compat/go/go.mod
           cache: false
-      - uses: actions/setup-java@v4
-        with:
-          distribution: temurin
-          java-version: 17
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.11"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
       - name: Install Rust
         run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
-      # The checks mount disks and create network namespaces, so they need root.
-      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run ${SECTION:+release "$SECTION"}
+      - if: inputs.release-section
+        uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: dist/release
+      - name: Make room, because a runner promises only 14 GB
+        run: sudo rm -rf /usr/local/lib/android /usr/local/.ghcup /usr/share/dotnet /usr/share/swift /opt/hostedtoolcache/CodeQL && df -h /
+      - run: bash .ci/in-debian.sh bash .ci/run ${SECTION:+release "$SECTION"}
         env:
           SECTION: ${{ inputs.release-section }}
+          PACKAGES: ${{ inputs.release-section && 'dist/release' || '' }}

@@ -1,4 +1,5 @@
 # A version tag publishes a release. A manual start is a dry run: it does everything else, and keeps the files as an artifact.
+# Each binary is built once. `files` packs them, and all later jobs test and publish those files.
 name: Release
 
 on:
@@ -18,7 +19,7 @@ env:
 
 jobs:
   plan:
-    runs-on: ubuntu-22.04
+    runs-on: ubuntu-24.04
     outputs:
       sections: ${{ steps.plan.outputs.sections }}
       image: ${{ steps.plan.outputs.image }}
@@ -41,7 +42,7 @@ jobs:
     uses: ./.github/workflows/ci.yml
 
   release-check:
-    needs: plan
+    needs: [plan, files]
     strategy:
       fail-fast: false
       matrix:
@@ -54,7 +55,7 @@ jobs:
     needs: plan
     strategy:
       matrix:
-        runner: [ubuntu-22.04, ubuntu-24.04-arm, macos-15]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     steps:
@@ -99,7 +100,10 @@ jobs:
       - env:
           IMAGE: ${{ needs.plan.outputs.image }}
           DRY_RUN: ${{ github.event_name != 'push' && 'yes' || '' }}
-        run: cargo xtask release ${DRY_RUN:+--dry-run} --image "$IMAGE" --binaries dist/binaries/*/klamm
+          MAVEN_GROUP: ${{ vars.MAVEN_GROUP || 'klamm' }}
+        run: >-
+          cargo xtask release ${DRY_RUN:+--dry-run} --image "$IMAGE" --url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+          --maven-group "$MAVEN_GROUP" --binaries dist/binaries/*/klamm
       - name: Add the sources that the LGPL demands beside a static binary
         run: |
           git archive --prefix=klamm-source/ HEAD | tar -x -C "$RUNNER_TEMP"
@@ -119,7 +123,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 20
     steps:
@@ -135,28 +139,62 @@ jobs:
   publish:
     if: github.event_name == 'push'
     needs: [plan, landing-check, release-check, try]
-    runs-on: ubuntu-22.04
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
       contents: write
-      packages: write
-    env:
-      GH_TOKEN: ${{ github.token }}
-      GH_REPO: ${{ github.repository }}
-      IMAGE: ${{ needs.plan.outputs.image }}
     steps:
       - uses: actions/download-artifact@v4
         with:
           name: release
       - run: sha256sum --check SHA256SUMS
-      - name: Push both images under one tag
-        run: |
-          version=${GITHUB_REF_NAME#v}
-          docker login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          for tag in "$version"-{amd64,arm64}; do
-            docker load --input "klamm-image-$tag.tgz"
-            docker tag "klamm:$tag" "$IMAGE:$tag"
-            docker push "$IMAGE:$tag"
-          done
-          docker buildx imagetools create --tag "$IMAGE:$version" "$IMAGE:$version"-{amd64,arm64}
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --title "Klamm ${GITHUB_REF_NAME#v}" --notes-file RELEASE-NOTES.md ./*
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+
+  # Each registry has its own job, so that one that fails can be repeated alone. Without its secrets, a job only prints a notice.
+  registry:
+    needs: [plan, publish]
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [ghcr, pypi, npm, maven]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: dist/release
+      - if: matrix.target == 'ghcr'
+        env:
+          TOKEN: ${{ github.token }}
+          IMAGE: ${{ needs.plan.outputs.image }}
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          CHARTS=${IMAGE%/*}/charts bash deploy/publish.sh dist/release image chart
+      - if: matrix.target == 'pypi'
+        env:
+          PYPI_URL: https://upload.pypi.org/legacy/
+          PYPI_TOKEN: ${{ secrets.PYPI_TOKEN }}
+        run: pipx install twine==6.2.0 && bash deploy/publish.sh dist/release pypi
+      - if: matrix.target == 'npm'
+        env:
+          NPM_URL: https://registry.npmjs.org
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: bash deploy/publish.sh dist/release npm
+      - if: matrix.target == 'maven'
+        env:
+          MAVEN_URL: https://central.sonatype.com
+          MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN }}
+          MAVEN_GPG_KEY: ${{ secrets.MAVEN_GPG_KEY }}
+          MAVEN_GPG_PASSPHRASE: ${{ secrets.MAVEN_GPG_PASSPHRASE }}
+        run: bash deploy/publish.sh dist/release maven
