@@ -115,7 +115,8 @@ class ClusterTest(unittest.TestCase):
         self.assertIn(b'topic="orders"', b"".join(metrics))
 
         # The upgrade removes a user, adds one, and changes a password. Without its Secret, the certificate is issued again.
-        installed = [it for it in manifests if it["metadata"]["name"] != "secure-kafka-tls"]
+        # Without the ConfigMap, only the cluster knows the earlier users, as with Argo CD.
+        installed = [it for it in manifests if it["metadata"]["name"] != "secure-kafka-tls" and it["kind"] != "ConfigMap"]
         users = json.dumps({"sasl.client.users": ["app", "admin"], "sasl.client.passwords": [AWKWARD, "other"]})
         manifests = render("secure", users, files=SECURE, installed=installed)
         for pod in pods:
@@ -132,6 +133,9 @@ class ClusterTest(unittest.TestCase):
             self.assertEqual(shell("klamm consume orders --timeout 50s --from-beginning -n 1"), "hello\n")
         log_in("admin", "other")
         self.assertNotIn("guest", shell("klamm user list"))
+        shell("echo own | klamm user create guest")
+        run_job(manifests)
+        self.assertIn("guest", shell("klamm user list"))
         stop_nodes(pods)
 
 

@@ -59,7 +59,7 @@ node_settings() {
   for index in "${!users[@]}"; do
     plain+=$(option "user_${users[index]}" "${passwords[index]}")
     {{- range $state.scramMechanisms }}
-    first+=",{{ . }}=[name=${users[index]},password=\"${passwords[index]}\"]"
+    first+=",{{ . }}=[name=${users[index]},iterations={{ $state.scramIterations }},password=\"${passwords[index]}\"]"
     {{- end }}
   done
   {{- if $state.tls }}

@@ -8,10 +8,8 @@
   {{- end }}
 {{- end }}
 {{- /* A new cluster gets its SCRAM users from the nodes' settings. On existing volumes, only the job can change them. */}}
-{{- $removed := list }}
-{{- range get ($state.installed | default dict) "scram-users" | splitList "," | compact }}
-  {{- if not (has . $state.scramUsers) }}{{ $removed = append $removed . }}{{ end }}
-{{- end }}
+{{- $former := get ($state.installed | default dict) "scram-users" }}
+{{- $hasScram := or $former (and $state.sasl $state.scramMechanisms) (contains "SCRAM" $state.betweenNodes) }}
 {{- /* A controller whose vote was removed doesn't take it back by itself when it returns with its old volume. */}}
 {{- $returning := list }}{{ $count := int .Values.controller.replicaCount }}
 {{- range untilStep (dig "controller" $count $state.oldCounts) $count 1 }}
@@ -19,8 +17,8 @@
     {{- $returning = append $returning (add $.Values.controller.minId .) }}
   {{- end }}
 {{- end }}
-{{- if and (or $topics $scripts $state.scramUsers $removed $returning) (not .Values.diagnosticMode.enabled) }}
-{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- if and (or $topics $scripts $hasScram $returning) (not .Values.diagnosticMode.enabled) }}
+{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade,post-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $hasFiles := or $state.secured $scripts }}
 {{- $secrets := include "klamm.credentialSecrets" . | fromJson }}
 {{- if $scripts }}
@@ -84,26 +82,17 @@ spec:
               until klamm cluster describe || [ "$SECONDS" -ge 120 ]; do sleep 1; done
               retry klamm topic list >/dev/null
               {{- end }}
+              {{- if $hasScram }}
+              {{- .Files.Get "files/users.sh" | nindent 14 }}
+              iterations={{ $state.scramIterations }}
+              retry remove_users '{{ join "," $state.scramUsers }}{{ range $state.logins }},{{ .user }}{{ end }}' {{ squote $former }}
+              {{- end }}
               {{- if $state.scramUsers }}
-              set_password() {
-                printf '%s\n' "${passwords[$1]}" | klamm user passwd --mechanism "$2" -- "${users[$1]}" ||
-                  printf '%s\n' "${passwords[$1]}" | klamm user create --mechanism "$2" -- "${users[$1]}"
-              }
               for index in "${!users[@]}"; do
                 {{- range $state.scramMechanisms }}
                 retry set_password "$index" {{ . }}
                 {{- end }}
               done
-              {{- end }}
-              {{- if $removed }}
-              remove_user() {
-                local listed
-                listed=$(klamm user list --output json) || return
-                [[ $listed != *"\"$1\""* ]] || klamm user delete -- "$1"
-              }
-              {{- range $removed }}
-              retry remove_user {{ squote . }}
-              {{- end }}
               {{- end }}
               {{- if get $scripts "before.sh" }}
               source /mnt/klamm/scripts/before.sh

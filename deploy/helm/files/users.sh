@@ -1,0 +1,31 @@
+# shellcheck shell=bash
+# The functions with which the provisioning job manages SCRAM users. It gives `users`, `passwords` and `iterations`.
+#
+# Argo CD and `helm template` don't know the earlier values, so the cluster must remember which users are the chart's.
+# Their credentials have an unusual number of iterations. This mark is stored together with the password, so no failed job,
+# rollback or new installation on old volumes can lose it.
+declare users passwords iterations
+
+# set_password INDEX MECHANISM
+set_password() {
+  local options=(--mechanism "$2" --iterations "$iterations" -- "${users[$1]}")
+  printf '%s\n' "${passwords[$1]}" | klamm user passwd "${options[@]}" ||
+    printf '%s\n' "${passwords[$1]}" | klamm user create "${options[@]}"
+}
+
+# remove_users KEPT FORMER: deletes the chart's users, except those in KEPT. FORMER has users of older charts, which set no mark.
+# Both are lists with commas.
+remove_users() {
+  local listed name pattern='"name": *"([[:alnum:]_.@+/-]+)",([^]]*)(.*)' mark="\"iterations\": *${iterations}[^0-9]"
+  listed=$(klamm user list --output json) || return
+  while [[ $listed =~ $pattern ]]; do
+    name=${BASH_REMATCH[1]} listed=${BASH_REMATCH[3]}
+    if [[ ,$1, == *",$name,"* ]]; then
+      continue
+    elif [[ ,$2, == *",$name,"* || ${BASH_REMATCH[2]} =~ $mark ]]; then
+      klamm user delete -- "$name" || return
+    else
+      echo "The user $name stays, because the chart doesn't manage it."
+    fi
+  done
+}
