@@ -43,6 +43,8 @@ extraDeploy: []
 # Before an upgrade changes anything, a job checks each pod's new settings with the new image, and that no leaving node has a replica or a vote.
 upgradeCheck:
   enabled: true
+  # The job refuses to restart pods while another pod isn't ready. Set this only for an upgrade that repairs that pod.
+  allowUnreadyPods: false
   resources: {}
 
 # For `klamm quorum recover`. Running pods go on. Each pod that is deleted meanwhile returns with its volume, but starts no node.
@@ -264,7 +266,7 @@ metrics:
     # These follow the chart's own rule, which gives kafka_exporter's series one instance.
     metricRelabelings: []
 
-# A job creates missing topics after each installation and upgrade.
+# A job creates missing topics after each installation, upgrade and rollback.
 provisioning:
   enabled: ""
   # Empty values mean the cluster's defaults.

@@ -65,6 +65,11 @@ imagePullSecrets:
 securityContext: {{ ternary (omit . "enabled") (dict) .enabled | toJson }}
 {{- end -}}
 
+{{/* A job's default resources as JSON. A namespace with a quota refuses a pod without any. Takes a group's values. */}}
+{{- define "klamm.jobResources" -}}
+{{ empty .resources | ternary dict (dict "requests" (dict "cpu" "100m" "memory" "128Mi") "limits" (dict "cpu" "1" "memory" "512Mi")) | toJson }}
+{{- end -}}
+
 {{/* The value of a setting. Without toJson, Helm would print 604800000 as 6.048e+08. */}}
 {{- define "klamm.value" -}}
 {{- if kindIs "string" . }}{{ . }}{{ else if kindIs "slice" . }}{{ join "," . }}{{ else }}{{ toJson . }}{{ end -}}

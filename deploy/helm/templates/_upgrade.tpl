@@ -39,14 +39,16 @@
 {{- end -}}
 {{- end -}}
 
+{{/* Describes the volumes with the data. Takes the spec of a StatefulSet. */}}
+{{- define "klamm.volumesOf" -}}
+{{- range .template.spec.volumes }}{{ if eq .name "data" }}{{ (.persistentVolumeClaim).claimName | default "" }}{{ end }}{{ end -}}
+{{- range .volumeClaimTemplates }}{{ printf "class %q, %v" (.spec.storageClassName | default "") .spec.accessModes }}{{ end -}}
+{{- end -}}
+
 {{/* Takes a list of the root, the group's name, and the spec of the installed StatefulSet. */}}
 {{- define "klamm.volumeCheck" -}}
 {{- $root := first . }}{{ $group := index . 1 }}{{ $spec := last . }}{{ $volume := (index $root.Values $group).persistence -}}
-{{- $old := "" }}{{ $new := "" -}}
-{{- range $spec.template.spec.volumes }}{{ if eq .name "data" }}{{ $old = (.persistentVolumeClaim).claimName }}{{ end }}{{ end -}}
-{{- with $spec.volumeClaimTemplates -}}
-  {{- $claim := (first .).spec }}{{ $old = printf "class %q, %v" ($claim.storageClassName | default "") $claim.accessModes -}}
-{{- end -}}
+{{- $old := include "klamm.volumesOf" $spec }}{{ $new := "" -}}
 {{- if $volume.enabled -}}
   {{- $class := coalesce $root.Values.global.storageClass $volume.storageClass $root.Values.global.defaultStorageClass "-" -}}
   {{- $new = $volume.existingClaim | default (printf "class %q, %v" (trimPrefix "-" $class) $volume.accessModes) -}}

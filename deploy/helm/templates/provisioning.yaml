@@ -17,8 +17,11 @@
     {{- $returning = append $returning (add $.Values.controller.minId .) }}
   {{- end }}
 {{- end }}
-{{- if and (or $topics $scripts $hasScram $returning) (not .Values.diagnosticMode.enabled) }}
-{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade,post-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- /* Without `lookup`, any controller but the first may be such a one. */}}
+{{- if not $state.installed }}{{ range untilStep 1 $count 1 }}{{ $returning = append $returning (add $.Values.controller.minId .) }}{{ end }}{{ end }}
+{{- $hasWork := or $topics $scripts $hasScram }}
+{{- if and (or $hasWork $returning) (not .Values.diagnosticMode.enabled) }}
+{{- $hook := dict "helm.sh/hook" (empty $hasWork | ternary "post-upgrade" "post-install,post-upgrade,post-rollback") "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $hasFiles := or $state.secured $scripts }}
 {{- $secrets := include "klamm.credentialSecrets" . | fromJson }}
 {{- if $scripts }}
@@ -32,18 +35,25 @@ kind: Job
 {{ include "klamm.metadata" (dict "root" . "suffix" "-provisioning" "annotations" $hook) }}
 spec:
   backoffLimit: 1
+  {{- if not $hasWork }}
+  ttlSecondsAfterFinished: 600
+  {{- end }}
   template:
     metadata:
       labels: {{ merge (dict "klamm/provisioning" $name) .Values.commonLabels | toJson }}
+      {{- if not $hasWork }}
+      annotations: {sidecar.istio.io/inject: "false", linkerd.io/inject: disabled}
+      {{- end }}
     spec:
       {{- include "klamm.pod" . | nindent 6 }}
-      {{- pick $job "nodeSelector" "tolerations" | toYaml | nindent 6 }}
+      {{- /* A job that no value has asked for must run wherever the nodes can. */}}
+      {{- pick (or $hasWork $job.nodeSelector $job.tolerations | empty | ternary .Values.controller $job) "nodeSelector" "tolerations" | toYaml | nindent 6 }}
       restartPolicy: Never
       containers:
         - name: provisioning
           {{- include "klamm.image" . | nindent 10 }}
           {{- include "klamm.securityContext" .Values.controller.containerSecurityContext | nindent 10 }}
-          resources: {{ toJson $job.resources }}
+          resources: {{ $job.resources | default (empty $hasWork | ternary (include "klamm.jobResources" .Values.controller | fromJson) dict) | toJson }}
           env:
             - {name: KLAMM_BOOTSTRAP, value: {{ include "klamm.adminBootstrap" . | quote }}}
             {{- if $hasFiles }}
@@ -68,24 +78,24 @@ spec:
               source /etc/klamm/credentials.sh
               export KAFKA_SERVICE=$KLAMM_BOOTSTRAP CLIENT_CONF=$KLAMM_COMMAND_CONFIG
               {{- end }}
+              {{- if $hasScram }}
+              {{- .Files.Get "files/users.sh" | nindent 14 }}
+              iterations={{ $state.scramIterations }}
+              retry remove_users '{{ join "," $state.scramUsers }}{{ range $state.logins }},{{ .user }}{{ end }}' {{ squote $former }}
+              {{- end }}
               {{- if $returning }}
               add_voter() {
                 local said
                 said=$(klamm quorum add "$1" 2>&1) || [[ $said =~ "a voter already"|"already a voter" ]] || { echo "$said" && false; }
               }
               {{- range $returning }}
-              retry add_voter {{ . }}
+              (retry add_voter {{ . }}){{ if not $state.installed }} || echo "Couldn't check whether node {{ . }} is a voter."{{ end }}
               {{- end }}
               {{- end }}
               {{- if $hasFiles }}
               # A lasting finding, such as a certificate that expires soon, must not fail the release.
               until klamm cluster describe || [ "$SECONDS" -ge 120 ]; do sleep 1; done
               retry klamm topic list >/dev/null
-              {{- end }}
-              {{- if $hasScram }}
-              {{- .Files.Get "files/users.sh" | nindent 14 }}
-              iterations={{ $state.scramIterations }}
-              retry remove_users '{{ join "," $state.scramUsers }}{{ range $state.logins }},{{ .user }}{{ end }}' {{ squote $former }}
               {{- end }}
               {{- if $state.scramUsers }}
               for index in "${!users[@]}"; do

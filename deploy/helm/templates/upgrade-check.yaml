@@ -11,12 +11,19 @@ don't exist yet, and running pods must not see them unchecked. So the job mounts
     {{- with fromYaml . }}{{ $_ := set $new (print .kind "/" .metadata.name) . }}{{ end }}
   {{- end }}
 {{- end }}
+{{- $facts := include "klamm.facts" (list . $new) | fromYaml }}{{ $factsName := include "klamm.factsName" . }}
+{{- $old := dict "facts" $factsName "controller" (print $name "-controller") "broker" (print $name "-broker") }}
+{{- $oldSecrets := dict "sasl" (print $name "-user-passwords") "tls" (print $name "-tls") }}
+apiVersion: v1
+kind: ConfigMap
+{{ include "klamm.metadata" (dict "root" . "name" $factsName) }}
+data: {{- toYaml $facts | nindent 2 }}
 {{- range $group := list "controller" "broker" }}
 {{- with get $new (printf "StatefulSet/%s-%s" $name $group) }}
 {{- $nodes := index $.Values $group }}{{ $pod := .spec.template.spec }}{{ $container := first $pod.containers }}
 {{- $job := print .metadata.name "-check" }}
-{{- /* Each of these may provide a Secret or a file only after the check. Argo CD runs the job before the first installation, too. */}}
-{{- $hasAllFiles := not (or (not $installed) $state.isSubchart $.Values.extraDeploy (hasKey $new (printf "Certificate/%s-tls" $name))
+{{- /* Each of these may provide a Secret or a file only after the check. */}}
+{{- $hasAllFiles := not (or $state.isSubchart $.Values.extraDeploy (hasKey $new (printf "Certificate/%s-tls" $name))
   $nodes.initContainers $nodes.sidecars $nodes.podAnnotations) }}
 
 {{- $copies := dict }}{{ $volumes := dict "data" (dict "emptyDir" dict) }}
@@ -39,9 +46,17 @@ don't exist yet, and running pods must not see them unchecked. So the job mounts
   {{- end }}
   {{- $_ := set $volumes .name $source }}
 {{- end }}
+{{- range $folder, $object := merge (dict) $old $oldSecrets }}
+  {{- $isSecret := hasKey $oldSecrets $folder }}{{ $volume := print "klamm-installed-" $folder }}
+  {{- if or (not $isSecret) (hasKey $new (print "Secret/" $object)) }}
+    {{- $source := dict (ternary "secretName" "name" $isSecret) $object "optional" true }}
+    {{- $_ := set $volumes $volume (dict (ternary "secret" "configMap" $isSecret) $source) }}
+    {{- $_ = set $container "volumeMounts" (append $container.volumeMounts (dict "name" $volume "mountPath" (print "/installed/" $folder))) }}
+  {{- end }}
+{{- end }}
 {{- range concat $container.env ($container.envFrom | default list) }}
   {{- with coalesce .secretRef .configMapRef (.valueFrom).secretKeyRef (.valueFrom).configMapKeyRef }}
-    {{- if not $hasAllFiles }}{{ $_ := set . "optional" true }}{{ end }}
+    {{- if not (and $installed $hasAllFiles) }}{{ $_ := set . "optional" true }}{{ end }}
   {{- end }}
 {{- end }}
 
@@ -69,9 +84,7 @@ spec:
       {{- end }}
       containers:
         - {{- pick $container "name" "image" "imagePullPolicy" "securityContext" "env" "envFrom" "volumeMounts" | toYaml | nindent 10 }}
-          {{- /* A namespace with a quota refuses a pod without resources. */}}
-          {{- $small := dict "requests" (dict "cpu" "100m" "memory" "128Mi") "limits" (dict "cpu" "1" "memory" "512Mi") }}
-          resources: {{ $.Values.upgradeCheck.resources | default (empty $nodes.resources | ternary dict $small) | toJson }}
+          resources: {{ $.Values.upgradeCheck.resources | default (include "klamm.jobResources" $nodes | fromJson) | toJson }}
           command:
             - bash
             - -ec
@@ -79,41 +92,7 @@ spec:
               {{- $.Files.Get "files/upgrade-check.sh" | nindent 14 }}
               check_settings {{ .metadata.name }} {{ int $nodes.replicaCount }} {{ $hasAllFiles }}
               {{- if eq $group "controller" }}
-              {{- /* The chart of 0.3 has only the headless names. */}}
-              {{- $headless := set (omit $ "Klamm") "Klamm" (dict "secured" $state.secured "usesPodServices" false) }}
-              export KLAMM_BOOTSTRAP={{ $installed.bootstrap | default (include "klamm.adminBootstrap" $headless) }}
-              {{- if $state.secured }}
-              export KLAMM_COMMAND_CONFIG=/shared/client.properties
-              {{- end }}
-              check_leaving $(
-                {{- range list "controller" "broker" }}
-                ids_from {{ int (index $.Values .).replicaCount }} {{ get $state.oldCounts . | int }} {{ int (index $.Values .).minId }} {{ $name }}-{{ . }} {{ include "klamm.domain" (list $ .) }}
-                {{- end }}
-              )
-              {{- $before := get $installed "server.properties" }}
-              {{- if and $nodes.controllerOnly (contains "process.roles=broker" $before) }}
-              check_controllers_only {{- range until (int $nodes.replicaCount) }} {{ add $nodes.minId . }}{{ end }}
-              {{- end }}
-              {{- if and $installed (not (contains (printf ".svc.%s:" $.Values.clusterDomain) $before)) }}
-              getent hosts kubernetes.default.svc.{{ $.Values.clusterDomain }} || refuse "DNS doesn't know this clusterDomain."
-              {{- end }}
-              {{- if and $installed $state.secured (ne (toString .spec.updateStrategy.type) "OnDelete") }}
-              {{- $running := lookup "apps/v1" "StatefulSet" $.Release.Namespace .metadata.name }}
-              {{- $secrets := include "klamm.credentialSecrets" $ | fromJson }}
-              {{- range dig "spec" "template" "spec" "volumes" list $running }}
-              {{- $secret := get $secrets (trimPrefix "klamm-" .name) }}
-              {{- if and $secret .secret (ne $secret .secret.secretName) }}
-              check_login "the Secret {{ $secret }}"
-              {{- end }}
-              {{- end }}
-              {{- if and $state.usesPodServices $.Values.tls.existingSecret (contains "-headless." (get $installed "bootstrap")) }}
-              KLAMM_BOOTSTRAP={{ include "klamm.adminBootstrap" $ }} check_login podServices
-              {{- end }}
-              {{- end }}
-              {{- $id := $.Values.clusterId | default ($.Values.kraft).clusterId }}
-              {{- if and $id (ne $id (include "klamm.lastValue" (list $before "cluster.id"))) }}
-              check_cluster_id {{ squote $id }}
-              {{- end }}
+              {{- include "klamm.guards" (list $ $facts) | nindent 14 }}
               {{- end }}
       volumes:
         {{- range $volume, $source := $volumes }}
