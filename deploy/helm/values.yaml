@@ -7,6 +7,8 @@ global:
   defaultStorageClass: ""
   # It overrides persistence.storageClass.
   storageClass: ""
+  # OpenShift assigns runAsUser, runAsGroup and fsGroup itself. The chart leaves them out with force, with auto on OpenShift, and never with disabled.
+  compatibility: {openshift: {adaptSecurityContext: auto}}
 # `docker compose build` makes klamm:local. Push it to a registry that the cluster can reach.
 image:
   registry: ""

@@ -182,6 +182,14 @@ class ValuesTest(unittest.TestCase):
         self.assertNotIn("persistentVolumeClaim", json.dumps(pod))
         self.assertEqual(pod["metadata"]["labels"], {"klamm/provisioning": "shop-klamm"})
 
+    def test_openshift_assigns_the_ids(self) -> None:
+        openshift = ["security.openshift.io/v1"]
+        for mode, apis, has_ids in ("auto", openshift, False), ("auto", [], True), ("force", [], False), ("disabled", openshift, True):
+            for check in False, True:
+                text = json.dumps(render("shop", f"global.compatibility.openshift.adaptSecurityContext={mode}", apis=apis, check=check))
+                self.assertEqual([f'"{key}"' in text for key in ("runAsUser", "runAsGroup", "fsGroup")], [has_ids] * 3, mode)
+                self.assertIn('"runAsNonRoot": true', text)
+
     def test_network_policy(self) -> None:
         self.assertFalse(of_kind(render("shop"), "NetworkPolicy"))
         self.assertFalse(of_kind(render("shop", "networkPolicy.enabled=false", files=SECURE), "NetworkPolicy"))

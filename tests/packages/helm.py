@@ -31,12 +31,13 @@ def render(
     kubernetes: str = "1.35.0",
     installed: list[Manifest] | None = None,
     check: bool = False,
+    apis: Sequence[str] = (),
 ) -> list[Manifest]:
     """Each value is an argument of --set, or of --set-json if it is a JSON object. The chart's lookups find `installed`.
 
     With `check`, it returns only the hooks that run before an upgrade, and else all other manifests.
     """
-    options = [f"--values={Path(__file__).with_name(file)}" for file in files]
+    options = [f"--values={Path(__file__).with_name(file)}" for file in files] + [f"--api-versions={api}" for api in apis]
     for value in values:
         if value.startswith("{"):
             options += [f"--set-json={key}={json.dumps(entry)}" for key, entry in json.loads(value).items()]

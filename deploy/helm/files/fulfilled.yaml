@@ -1,7 +1,6 @@
 # Values of Bitnami's chart that this chart doesn't have, each with the one setting that describes what it does anyway.
 # A path without its first part `controller.` or `broker.` applies to both.
 global.security.allowInsecureImages: true
-global.compatibility.openshift.adaptSecurityContext: disabled
 image.debug: false
 usePasswordFiles: true
 serviceBindings.enabled: false

@@ -61,8 +61,15 @@ imagePullSecrets:
 {{- end }}
 {{- end -}}
 
+{{/* Takes a list of the root and the values of a pod's or container's context. */}}
 {{- define "klamm.securityContext" -}}
-securityContext: {{ ternary (omit . "enabled") (dict) .enabled | toJson }}
+{{- $root := first . }}{{ $context := last . -}}
+{{- $adapt := (($root.Values.global.compatibility).openshift).adaptSecurityContext | default "auto" -}}
+{{- include "klamm.oneOf" (list "global.compatibility.openshift.adaptSecurityContext" $adapt "auto" "force" "disabled") -}}
+{{- if or (eq $adapt "force") (and (eq $adapt "auto") ($root.Capabilities.APIVersions.Has "security.openshift.io/v1")) -}}
+  {{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- end -}}
+securityContext: {{ ternary (omit $context "enabled") (dict) $context.enabled | toJson }}
 {{- end -}}
 
 {{/* A job's default resources as JSON. A namespace with a quota refuses a pod without any. Takes a group's values. */}}

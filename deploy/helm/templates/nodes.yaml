@@ -75,7 +75,7 @@ spec:
       annotations: {{ merge (dict "checksum/configuration" $restarts.checksum) $nodes.podAnnotations | toJson }}
     spec:
       {{- include "klamm.pod" $ | nindent 6 }}
-      {{- include "klamm.securityContext" $nodes.podSecurityContext | nindent 6 }}
+      {{- include "klamm.securityContext" (list $ $nodes.podSecurityContext) | nindent 6 }}
       terminationGracePeriodSeconds: {{ $nodes.terminationGracePeriodSeconds | default 60 }}
       {{- range $key := list "affinity" "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" "initContainers" }}
       {{- with index $nodes $key }}
@@ -95,7 +95,7 @@ spec:
       containers:
         - name: kafka
           {{- include "klamm.image" $ | nindent 10 }}
-          {{- include "klamm.securityContext" $nodes.containerSecurityContext | nindent 10 }}
+          {{- include "klamm.securityContext" (list $ $nodes.containerSecurityContext) | nindent 10 }}
           {{- if $isHeld }}
           command: [bash, -c, "trap exit TERM; echo 'diagnosticMode holds this pod: its node is stopped'; sleep infinity & wait"]
           {{- else }}

@@ -52,7 +52,7 @@ spec:
       containers:
         - name: provisioning
           {{- include "klamm.image" . | nindent 10 }}
-          {{- include "klamm.securityContext" .Values.controller.containerSecurityContext | nindent 10 }}
+          {{- include "klamm.securityContext" (list $ .Values.controller.containerSecurityContext) | nindent 10 }}
           resources: {{ $job.resources | default (empty $hasWork | ternary (include "klamm.jobResources" .Values.controller | fromJson) dict) | toJson }}
           env:
             - {name: KLAMM_BOOTSTRAP, value: {{ include "klamm.adminBootstrap" . | quote }}}
