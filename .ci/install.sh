@@ -151,6 +151,15 @@ install_cross_compilers() {
   PATH=$tools/zig/bin:$PATH
 }
 
+# Prometheus is only unpacked, because installing it would start its service.
+install_promtool() {
+  PATH=$PATH:$tools/prometheus/usr/bin
+  if ! promtool --version >/dev/null 2>&1; then
+    mkdir -p "$tools/prometheus"
+    (cd "$logs" && apt-get update -qq && apt-get -qq download prometheus && dpkg-deb -x prometheus_*.deb "$tools/prometheus")
+  fi
+}
+
 # For tests/kubernetes.
 install_kubernetes() {
   install ip iproute2

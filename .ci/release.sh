@@ -263,12 +263,15 @@ section_packages() {
   step examples bash tests/examples/run.sh
 }
 
-# The chart in a real Kubernetes, under load. It builds the last release once, and needs cgroup v1.
+# The chart in a real Kubernetes, under load. It builds the last release once, and needs cgroup v1. Also the Prometheus alerts.
 section_kubernetes() {
   start_docker
   install_kubernetes
   use_shipped_binary
   check 'ruff, mypy and shellcheck' bash tests/kubernetes/run.sh lint
+  install_promtool
+  check 'alert rules' promtool check rules --lint-fatal deploy/monitoring/alerts.yml
+  check 'tests of the alerts' promtool test rules tests/monitoring/alerts_test.yml
   step stories bash tests/kubernetes/run.sh
 }
 
