@@ -273,6 +273,7 @@ section_kubernetes() {
   check 'alert rules' promtool check rules --lint-fatal deploy/monitoring/alerts.yml
   check 'tests of the alerts' promtool test rules tests/monitoring/alerts_test.yml
   step stories bash tests/kubernetes/run.sh
+  step 'stories with helm template' bash tests/kubernetes/run.sh --template
 }
 
 # Nodes of earlier releases and of this commit in one cluster, up and down under load. It builds each release once.

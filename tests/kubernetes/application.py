@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Message, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 from release import Release, until
 
 PARTITIONS = 12
@@ -66,6 +66,24 @@ class Application:
         print(f"{name}: {seconds:.0f} s, slowest write {max(latencies):.1f} s")
         self.check_records()
         assert may_stall or max(latencies) < STALL_SECONDS
+
+    def can_log_in(self) -> bool:
+        errors: list[KafkaError] = []
+        producer = Producer(self.settings | {"error_cb": errors.append})
+
+        def is_refused() -> bool:
+            producer.poll(0)
+            return any(it.name() == "_AUTHENTICATION" for it in errors)
+
+        def is_decided() -> bool:
+            try:
+                producer.list_topics(timeout=2)
+            except KafkaException:
+                return is_refused()
+            return True
+
+        until("the login is accepted or refused", is_decided)
+        return not is_refused()
 
     def check_records(self) -> None:
         consumer = Consumer(self.settings | {"group.id": "app", "enable.partition.eof": True, "enable.auto.commit": False})

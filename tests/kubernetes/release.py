@@ -53,10 +53,23 @@ class Release:
     def helm(self, *words: str) -> str:
         return run("helm", "-n", self.namespace, *words, text=json.dumps(self.values))
 
-    def apply(self, *settings: str, version: str = "new") -> None:
-        """Installs or upgrades, with `values` and these arguments of --set."""
+    def options(self, *settings: str, version: str = "new") -> list[str]:
         options = [f"--set={it}" for it in ("image.registry=registry.example.org", f"image.tag={version}", *settings)]
-        self.helm("upgrade", "--install", "events", f"./{version}/deploy/helm", "--values=-", *options)
+        return ["events", f"./{version}/deploy/helm", "--values=-", *options]
+
+    def apply(self, *settings: str, version: str = "new", has_hooks: bool = True) -> None:
+        """Installs or upgrades, with `values` and these arguments of --set."""
+        self.helm("upgrade", "--install", *self.options(*settings, version=version), f"--no-hooks={not has_hooks}")
+
+    def roll_back(self, revision: int) -> None:
+        try:
+            self.helm("rollback", "events", str(revision))
+        finally:
+            # Helm leaves a refused rollback pending.
+            self.kubectl("delete", "secret", "-l", "name=events,status=pending-rollback")
+
+    def uninstall(self) -> None:
+        self.helm("uninstall", "events")
 
     def install(self, *settings: str, version: str = "new") -> None:
         self.apply(*settings, version=version)
@@ -82,9 +95,9 @@ class Release:
             return output
         raise AssertionError("Helm accepted the change")
 
-    def klamm(self, command: str) -> str:
+    def klamm(self, command: str, text: str = "") -> str:
         login = ["--command-config=/shared/client.properties"] if "sasl" in self.values else []
-        return self.kubectl("exec", pod(0), "--", "klamm", *command.split(), *login)
+        return self.kubectl("exec", f"--stdin={bool(text)}", pod(0), "--", "klamm", *command.split(), *login, text=text)
 
     def secret(self, suffix: str, key: str) -> str:
         return base64.b64decode(self.get("secret", f"events-klamm-{suffix}")["data"][key]).decode()
@@ -97,7 +110,7 @@ class Release:
         replicas = json.loads(self.klamm("quorum describe -o json"))["replicas"]
         return sorted(it["node"] for it in replicas if it["role"].lower() != "observer")
 
-    def wait_until_healthy(self) -> None:
+    def wait_for_pods(self) -> None:
         def is_settled(item: dict[str, Any]) -> bool:
             status, metadata = item["status"], item["metadata"]
             if item["kind"] == "Pod":
@@ -106,6 +119,9 @@ class Release:
             return status.get("observedGeneration") == metadata["generation"] and counts == {item["spec"]["replicas"]}
 
         until("all pods are updated and ready", lambda: all(map(is_settled, self.get("statefulsets,pods")["items"])))
+
+    def wait_until_healthy(self) -> None:
+        self.wait_for_pods()
         until("the cluster is healthy", lambda: self.klamm("cluster describe"))
 
     def evict(self, name: str) -> bool:

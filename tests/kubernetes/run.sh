@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Runs the chart with the binary KLAMM_BIN in a real Kubernetes, which has its own namespaces and no route to another network.
 #
-#   run.sh [STORY..]   all stories of stories.py, or these
-#   run.sh lint        checks the scripts
+#   run.sh [STORY..]              all stories of stories.py, or these, with `helm upgrade`
+#   run.sh --template [STORY..]   the same with `helm template`, applied as Argo CD does it
+#   run.sh lint                   checks the scripts
 #
 # It needs root, cgroup v1, a Docker engine for the images, and the programs that `.ci/run release kubernetes` installs.
 set -euo pipefail
@@ -17,7 +18,7 @@ if [ "${1:-}" = lint ]; then
 fi
 : "${KLAMM_BIN:?must be the binary under test}"
 [ -d /sys/fs/cgroup/memory ] || { echo "this test needs cgroup v1" >&2 && exit 1; }
-last_release=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.3)}
+last_release=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.4)}
 # Debian's docker client includes BuildKit. Another client without BuildKit may come first in the PATH.
 export PATH=$tools/conda/bin:$tools/debian/usr/bin:/usr/sbin:/usr/bin:$PATH DOCKER_BUILDKIT=1
 work=$(mktemp -d -p /var/tmp)
@@ -37,7 +38,7 @@ build_image() {
 
 mkdir "$work"/{new,old}
 cp -a deploy "$work/new"
-git archive 8d80b88c0fac68d5f7d9dce79c262e049e379e42 deploy | tar -x -C "$work/old"
+git archive a788d5ab0cf35197f7e98c0dc8c6a814232f8cbd deploy | tar -x -C "$work/old"
 build_image new "$KLAMM_BIN"
 build_image old "$last_release"
 printf 'FROM debian:bookworm-slim\nENTRYPOINT ["sleep", "infinity"]\n' | docker build -q -t registry.example.org/pause:test -

@@ -10,6 +10,7 @@ from typing import Any
 
 from application import Application
 from release import Release, pod, run, until
+from synced import SyncedRelease
 
 NODE = "198.18.0.1"
 RETENTION = r"overrideConfiguration.log\.retention\.hours"
@@ -60,6 +61,11 @@ def refusals(release: Release) -> None:
         "clusterId=MkU3OEVBNTcwNTJENDM2Qg": "clusterId must be",
         "clusterDomain=mistyped.local": "clusterDomain",
         "nameOverride=kafka": "an empty one",
+        "nameOverride=kafka,fullnameOverride=events-klamm": "select no pod",
+        "controller.minId=1": "minId must stay",
+        "controller.persistence.enabled=false": "other volumes",
+        "controller.persistence.size=1Gi": "can't shrink",
+        "listeners.controller.name=OTHER": "rolling update can't",
     }.items():
         assert reason in release.refusal(setting)
 
@@ -78,6 +84,79 @@ def refusals(release: Release) -> None:
         assert not release.evict("events-klamm-broker-0")
     finally:
         run("kubectl", "uncordon", "localhost")
+
+
+def removed_users(release: Release) -> None:
+    def users_after(*users: str) -> list[str]:
+        release.values["sasl"]["client"]["users"] = list(users)
+        release.apply()
+        return listed()
+
+    def listed() -> list[str]:
+        release.wait_until_healthy()
+        return [it["name"] for it in json.loads(release.klamm("user list -o json"))]
+
+    release.values = secure_values() | {"controller": {"replicaCount": 1}, "sasl": {"client": {"users": ["app", "former"]}}}
+    release.install()
+    release.klamm("user create by-hand", text="its-password")
+    former = [Application(release, "former", mechanism) for mechanism in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")]
+    assert all(it.can_log_in() for it in former)
+    assert users_after("app") == ["app", "by-hand"]
+    assert not any(it.can_log_in() for it in former)
+    assert Application(release, "app").can_log_in()
+    # With Argo CD, a rollback is an ordinary sync.
+    if not isinstance(release, SyncedRelease):
+        assert users_after("app", "later") == ["app", "by-hand", "later"]
+        release.roll_back(2)
+        assert listed() == ["app", "by-hand"]
+    assert users_after() == ["by-hand"]
+
+
+def dead_pod(release: Release) -> None:
+    def hold(index: int) -> None:
+        """Gives a pod an image without Klamm, so that it stays down until it is replaced."""
+        release.kubectl("set", "image", f"pod/{pod(index)}", "kafka=registry.example.org/pause:test")
+        release.kubectl("wait", f"pod/{pod(index)}", "--for=condition=Ready=false", "--timeout=120s")
+
+    release.install()
+    # `safe-to-stop` never agrees to stop this topic's broker, which must not block updates.
+    release.klamm("topic create single --replication-factor 1")
+    app = Application(release)
+    with app.writing("updates while a pod is down"):
+        hold(2)
+        release.apply(f"{RETENTION}=100")
+        release.wait_until_healthy()
+        hold(0)
+        assert f"{pod(0)} is not ready" in release.refusal(f"{RETENTION}=200")
+        # This restarts no pod.
+        release.apply(f"{RETENTION}=100", "service.annotations.team=shop")
+        release.apply(f"{RETENTION}=200", "controller.updateStrategy.type=OnDelete")
+        release.kubectl("delete", "pod", pod(0))
+        until("the pod is repaired", lambda: release.kubectl("wait", f"pod/{pod(0)}", "--for=condition=Ready"))
+        release.apply(f"{RETENTION}=200")
+        release.wait_until_healthy()
+    hold(0)
+    release.apply(f"{RETENTION}=300", "upgradeCheck.allowUnreadyPods=true")
+    release.kubectl("delete", "pod", pod(0))
+    release.wait_until_healthy()
+    app.check_records()
+
+
+def new_login(release: Release) -> None:
+    release.install()
+    assert "rolling update can't" in release.refusal("listeners.controller.protocol=SASL_PLAINTEXT")
+    if isinstance(release, SyncedRelease):
+        assert "containerPort" in release.refusal("listeners.interbroker.containerPort=9099")
+    release.values = secure_values()
+    assert "rolling update can't" in release.refusal()
+    release.apply("controller.updateStrategy.type=OnDelete", has_hooks=False)
+    release.kubectl("delete", "pods", "-l", "klamm/broker")
+    release.wait_until_healthy()
+    release.install()
+    assert Application(release, "app").can_log_in()
+    if isinstance(release, SyncedRelease):
+        for part in "sasl", "tls":
+            assert f"need {part}.existingSecret" in release.refusal(f"{part}.existingSecret=")
 
 
 def scaling(release: Release) -> None:
@@ -131,10 +210,11 @@ def security(release: Release) -> None:
         release.values["externalAccess"]["broker"] = {"service": service | {"nodePorts": [31004]}}
         release.apply()
         release.wait_until_healthy()
-    assert before < release.pods()
-    assert "drain 100" in release.refusal_of(lambda: release.helm("rollback", "events", "1"))
-    # Helm leaves a refused rollback pending.
-    release.kubectl("delete", "secret", "-l", "name=events,status=pending-rollback")
+    if isinstance(release, SyncedRelease):
+        assert "drain 100" in release.refusal("broker.replicaCount=0")
+    else:
+        assert before < release.pods()
+        assert "drain 100" in release.refusal_of(lambda: release.roll_back(1))
     passwords = ("client-passwords=a,b", "inter-broker-password=c", "controller-password=d")
     release.kubectl("create", "secret", "generic", "other", *(f"--from-literal={it}" for it in passwords))
     assert "couldn't log in" in release.refusal("sasl.existingSecret=other")
@@ -144,7 +224,7 @@ def security(release: Release) -> None:
         settings = Application(release, "second", mechanism).settings | {"bootstrap.servers": f"{NODE}:31001"}
         run("nsenter", "--net=/run/netns/outside", sys.executable, "-c", script, text=json.dumps(settings))
 
-    release.helm("uninstall", "events")
+    release.uninstall()
     until("the pods have ended", lambda: not release.pods())
     release.install()
     app.check_records()
@@ -153,7 +233,7 @@ def security(release: Release) -> None:
 def upgrade(release: Release, user: str = "") -> None:
     release.install(version="old")
     app = Application(release, user)
-    with app.writing("upgrade from 0.3"):
+    with app.writing("upgrade from 0.4"):
         release.apply()
         release.wait_until_healthy()
     evict_each(release, app)
@@ -168,10 +248,12 @@ def upgrade_with_tls(release: Release) -> None:
 
 
 def main() -> None:
-    stories = {it.__name__: it for it in (restarts, refusals, scaling, lost_majority, security, upgrade, upgrade_with_tls)}
-    names, failed = sys.argv[1:] or list(stories), 0
+    every = (removed_users, dead_pod, new_login, restarts, refusals, scaling, lost_majority, security, upgrade, upgrade_with_tls)
+    stories = {it.__name__: it for it in every}
+    way = SyncedRelease if "--template" in sys.argv else Release
+    names, failed = [it for it in sys.argv[1:] if it != "--template"] or list(stories), 0
     for name in names:
-        start, release = time.monotonic(), Release(name.replace("_", "-"))
+        start, release = time.monotonic(), way(name.replace("_", "-"))
         try:
             stories[name](release)
             print(f"ok {name} ({time.monotonic() - start:.0f} s)")
