@@ -1,4 +1,4 @@
-//! The connections on which a broker is a Kafka client: to its own cluster's brokers, and to those of another site.
+//! The connections on which a broker or a command is a Kafka client: to its own cluster's brokers, and to those of another site.
 //!
 //! Each site has a network of its own, with the same node ids. A broker of another site takes part in it as a guest.
 
@@ -16,7 +16,7 @@ use tokio::runtime::Handle;
 use wire::{FrameReader, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 
 use crate::clock::SimClock;
-use crate::fabric::{Fabric, NodeId, host_name};
+use crate::fabric::{CLIENT_NODE, Fabric, NodeId, host_name};
 use crate::network::SimNetwork;
 
 /// Size of a socket's buffer in each direction.
@@ -35,7 +35,7 @@ pub(crate) struct Backbone {
     pub(crate) fabrics: Vec<Arc<Fabric>>,
     /// The site whose responses to other sites are changed.
     pub(crate) tamper: Option<(Site, Tamper)>,
-    /// The API keys of the requests to other sites.
+    /// The API keys of the brokers' requests to other sites.
     pub(crate) api_keys: BTreeSet<i16>,
 }
 
@@ -107,14 +107,21 @@ impl Dialer for SimDialer {
             let connected = network.connect_client(node, timeout).await;
             let (link, _) = connected.map_err(|error| failed(error.to_string()))?;
             let (near, far) = duplex(SOCKET_BYTES);
-            tokio::spawn(carry(far, link, self.location.clone(), site));
+            let is_mirror = site != self.location.site && self.node != CLIENT_NODE;
+            tokio::spawn(carry(far, link, self.location.clone(), site, is_mirror));
             Client::over(Box::new(near), address, client_id, timeout).await
         })
     }
 }
 
 /// Passes frames between a client's socket and the network, until either closes. A client has one call at a time.
-async fn carry(mut socket: DuplexStream, link: Link<Bytes, Bytes>, from: Location, to: Site) -> Option<()> {
+async fn carry(
+    mut socket: DuplexStream,
+    link: Link<Bytes, Bytes>,
+    from: Location,
+    to: Site,
+    is_mirror: bool,
+) -> Option<()> {
     let Link { tx, mut rx } = link;
     let (mut reader, mut api) = (FrameReader::new(SOCKET_REQUEST_MAX_BYTES_DEFAULT), (-1, -1));
     loop {
@@ -124,7 +131,7 @@ async fn carry(mut socket: DuplexStream, link: Link<Bytes, Bytes>, from: Locatio
                 let request = request.ok()??;
                 let mut header: &[u8] = &request;
                 api = (header.try_get_i16().ok()?, header.try_get_i16().ok()?);
-                from.backbone.lock().api_keys.extend((from.site != to).then_some(api.0));
+                from.backbone.lock().api_keys.extend(is_mirror.then_some(api.0));
                 tx.send(with_size(&request)?).await.ok()?;
             }
             response = rx.recv() => {

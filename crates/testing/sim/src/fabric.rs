@@ -33,6 +33,8 @@ pub(crate) const BROKER_PORT: u16 = 9092;
 
 /// A node's id, or 0 for the clients.
 pub(crate) type NodeId = i32;
+/// The process of all clients and commands.
+pub(crate) const CLIENT_NODE: NodeId = 0;
 
 /// A node's host name.
 pub(crate) fn host_name(node: NodeId) -> String {

@@ -21,6 +21,8 @@
 //! `queues` has a share group, and `streams` a streams group. `mirror` has several clusters, of which one follows another.
 //! `tiering` has a bucket. In `balance`, brokers come and go. `reach` has lasting faults of the network.
 //! `trust` judges the checks that say "complete" and "safe". `schemas` has the schema registry.
+//!
+//! The operators run the product's own procedures, and interrupt them (`procedures`).
 
 mod balance;
 mod campaign;
@@ -43,6 +45,7 @@ mod network;
 mod node;
 mod overload;
 mod panics;
+mod procedures;
 mod queues;
 mod reach;
 mod run;

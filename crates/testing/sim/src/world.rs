@@ -14,7 +14,7 @@ use types::TopicIdPartition;
 use crate::balance::Balancing;
 use crate::clients::Clients;
 use crate::dialer::Location;
-use crate::fabric::{Fabric, NodeId, Process, SLICE_MS, Weather};
+use crate::fabric::{CLIENT_NODE, Fabric, NodeId, Process, SLICE_MS, Weather};
 use crate::history::History;
 use crate::hosts::{End, Host};
 use crate::invariants::{Invariants, Violation};
@@ -79,9 +79,9 @@ impl World {
             broker: None,
             entrance: None,
         };
-        fabric.register(0, process);
+        fabric.register(CLIENT_NODE, process);
         let network = SimNetwork::new(
-            0,
+            CLIENT_NODE,
             client_scope.clock().clone(),
             client_scope.handle(),
             Arc::clone(&fabric),

@@ -26,7 +26,9 @@ impl Undoer {
         let id = self.current()?;
         let (offset, inherited) = (bookmark_of(id), self.predecessors(id));
         let found = self.fetch_bookmark(id).await?;
-        if found != offset && found != -1 && !inherited.iter().any(|id| bookmark_of(*id) == found) {
+        // A bookmark lies beyond the end of its log, so it returns as that end.
+        let is_end = |id: &TopicId| self.ledger.lock().undo.planned_ends.contains(&(*id, found));
+        if found != offset && found != -1 && !inherited.iter().any(is_end) {
             let why = format!("topic {id} has inherited the offset {found}");
             self.router.client.clients.history.odd("UNDO-1", why);
         }

@@ -122,6 +122,7 @@ impl World {
 
     pub(super) fn undoer(&mut self) -> Undoer {
         Undoer {
+            connection: self.connection(),
             router: Router::new(self.clients.clone(), self.seed()).expecting(&[ErrorCode::UnknownTopicId]),
             administrator: self.administrator(),
             ledger: Arc::clone(&self.keeping.ledger),

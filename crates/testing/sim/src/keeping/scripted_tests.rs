@@ -354,15 +354,18 @@ fn records_stay_when_all_metadata_is_lost() {
     finds(Bug::DeleteUnknownLogs, empty_all_metadata_logs, &["KEEP"]);
 }
 
+fn end_with_a_rescue(world: &mut World) -> Outcome {
+    world.keeping.ends_with_rescue = true;
+    world.create(&[1, 2, 3], COMPACTED)?;
+    let mut producer = world.producer(Some("writer"));
+    for round in 0..12 {
+        producer = world.write(producer, vec![(round % 5, true)], Some(round % 2 == 0))?;
+    }
+    world.fill(5, 100)
+}
+
 #[test]
 fn rescued_topics_have_all_their_records() {
-    keeps_the_promises(|world| {
-        world.keeping.ends_with_rescue = true;
-        world.create(&[1, 2, 3], COMPACTED)?;
-        let mut producer = world.producer(Some("writer"));
-        for round in 0..12 {
-            producer = world.write(producer, vec![(round % 5, true)], Some(round % 2 == 0))?;
-        }
-        world.fill(5, 100)
-    });
+    keeps_the_promises(end_with_a_rescue);
+    finds(Bug::RescueCreatesBeforeClaim, end_with_a_rescue, &["KEEP", "LIVE"]);
 }

@@ -2,6 +2,7 @@
 
 use super::bookmarks::SAVED;
 use super::undo::{RETURNED, UNDELETED};
+use super::undoer::INTERRUPTED;
 use crate::run::{Report, run};
 use crate::tests::{number, run_seeds, start_log};
 use crate::world::Scenario;
@@ -27,7 +28,7 @@ fn one_keeping_seed() {
 #[test]
 fn keeping_seeds() {
     let reports = run_seeds(Scenario::with_keeping, 15, "one_keeping_seed");
-    for kind in [UNDELETED, RETURNED, SAVED] {
+    for kind in [UNDELETED, RETURNED, SAVED, INTERRUPTED] {
         let runs = reports.iter().filter(|it| it.faults.get(kind) > Some(&0)).count();
         assert!(runs >= reports.len() / 3, "only {runs} runs count a {kind}");
     }

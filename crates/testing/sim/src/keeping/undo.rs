@@ -35,6 +35,8 @@ pub(super) struct Undo {
     pub(super) is_running: bool,
     /// The offset that the group has committed for each topic.
     pub(super) bookmarks: BTreeMap<TopicId, i64>,
+    /// The end offset that each accepted plan has shown for a deleted topic.
+    pub(super) planned_ends: BTreeSet<(TopicId, i64)>,
     pub(super) counts: BTreeMap<&'static str, u64>,
 }
 

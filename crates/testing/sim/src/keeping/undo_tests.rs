@@ -54,6 +54,16 @@ fn a_topic_returns_in_place_of_its_namesake_after_all_nodes_were_down() {
     finds(Bug::DeletedTopicSavesNoOffsets, undelete_after_kills, &["UNDO-4"]);
 }
 
+#[test]
+fn an_undelete_that_claims_no_logs_is_found() {
+    let script = |world: &mut World| {
+        let id = create(world)?;
+        world.administer(1, SCRATCH, Action::Delete)?;
+        undelete(world, id).map(drop)
+    };
+    finds(Bug::UndeleteSkipsClaims, script, &["KEEP", "ACK"]);
+}
+
 fn purge_while_a_node_is_down(world: &mut World) -> Outcome {
     let id = create(world)?;
     world.administer(1, SCRATCH, Action::Delete)?;

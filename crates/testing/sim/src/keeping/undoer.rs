@@ -1,12 +1,12 @@
-//! An operator who deletes a topic, creates it again, and takes that back with the calls of `klamm topic undelete`.
+//! An operator who deletes a topic, creates it again, and takes that back with `klamm topic undelete`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use admin::connection::Connection;
+use admin::topics::{Accepted, UndeleteOptions, Undeletion};
 use metadata::proto::kept_call::Call;
-use metadata::proto::{ClaimKept, KeptCall, KeptReply, KeptTopic, PurgeTopicRequest, UndeleteTopicRequest};
+use metadata::proto::{KeptCall, KeptReply, KeptTopic, PurgeTopicRequest};
 use metadata::record::uuid_bytes;
-use metadata::undelete_plan::{Doubt, UndeletePlan, plan_undelete};
 use rand::Rng;
 use rand::seq::SliceRandom;
 use types::{Offset, PartitionIndex, TopicId, TopicIdPartition};
@@ -15,6 +15,7 @@ use wire::OwnCall as _;
 use super::administrator::{Action, Administrator, Configs};
 use super::ledger::SharedLedger;
 use crate::fabric::NodeId;
+use crate::procedures::{Interruption, plan_undelete};
 use crate::transactions::Router;
 
 /// The topic that is deleted and created again.
@@ -34,9 +35,31 @@ pub(super) const KINDS: [Configs; 5] = [
     &[("segment.ms", "700"), ("file.delete.delay.ms", "0")],
 ];
 const ANSWER: Duration = Duration::from_millis(1_500);
+/// About how often the two halves of an undelete wait.
+const PLAN_AWAITS: u32 = 25;
+const APPLY_AWAITS: u32 = 12;
+/// The operator accepts no loss but the outcomes of the transactions that the plan calls unknown.
+const ACCEPTED: Accepted = Accepted {
+    loss: false,
+    open_transactions: true,
+    new_readers: false,
+    running_groups: false,
+};
+/// The name of a dropped run in the statistics.
+pub(super) const INTERRUPTED: &str = "interrupted undelete";
+
+/// How one run of the command has ended.
+#[derive(Debug, PartialEq, Eq)]
+enum Ended {
+    Done,
+    Refused,
+    /// It has failed or was interrupted, and must be repeated.
+    Unfinished,
+}
 
 #[derive(Debug)]
 pub(super) struct Undoer {
+    pub(super) connection: Connection,
     pub(super) router: Router,
     pub(super) administrator: Administrator,
     pub(super) ledger: SharedLedger,
@@ -56,7 +79,8 @@ impl Undoer {
             if self.one_in(10) {
                 self.purge(id).await;
             } else if self.one_in(8) {
-                self.claim(id).await;
+                // The operator gives up after one run, which may leave claimed logs behind.
+                self.attempt(id).await;
                 self.ledger.lock().undo.is_running = false;
             } else {
                 self.undelete(id).await;
@@ -78,27 +102,23 @@ impl Undoer {
         Some(self.ledger.lock().image.as_ref()?.topic(SCRATCH)?.id)
     }
 
-    /// Runs `klamm topic undelete --replace`. Returns whether the topic is back.
+    /// Repeats `klamm topic undelete --replace` until it succeeds or refuses, or the topic expires. Returns whether it has
+    /// succeeded.
     pub(super) async fn undelete(&mut self, id: TopicId) -> bool {
-        let plan = self.claim(id).await;
-        while let Some(plan) = plan.as_ref().filter(|_| self.kept().contains(&id)) {
-            let replaced = self.current();
-            self.ledger.lock().undo.may_stay.extend(replaced);
-            self.ledger.lock().proofs.on_deletion(SCRATCH, None);
-            let request = UndeleteTopicRequest {
-                topic_id: uuid_bytes(id.0),
-                name: SCRATCH.to_owned(),
-                replaced_id: replaced.map(|id| uuid_bytes(id.0)).unwrap_or_default(),
-                partitions: plan.partitions.clone(),
-                ..UndeleteTopicRequest::default()
-            };
-            let node = self.router.client.any_broker();
-            self.call(node, Call::Undelete(request)).await;
-            self.router.client.back_off().await;
+        let mut ended = self.attempt(id).await;
+        while ended == Ended::Unfinished && self.can_return(id) {
+            self.router.client.rest(1..150).await;
+            ended = self.attempt(id).await;
         }
-        let undo = &mut self.ledger.lock().undo;
-        undo.is_running = false;
-        undo.latest(id) != id
+        self.ledger.lock().undo.is_running = false;
+        ended == Ended::Done
+    }
+
+    /// Whether the topic is still kept. After its undelete, the successor must still exist.
+    fn can_return(&self, id: TopicId) -> bool {
+        let (current, ledger) = (self.current(), self.ledger.lock());
+        let kept = ledger.image.as_ref().and_then(|image| image.kept_topic(id));
+        kept.is_some_and(|kept| !kept.is_undeleted || current == Some(kept.successor()))
     }
 
     pub(super) async fn purge(&mut self, id: TopicId) {
@@ -126,38 +146,41 @@ impl Undoer {
         }
     }
 
-    /// Inspects and claims the logs. `None` if the undelete is refused or interrupted.
-    async fn claim(&mut self, id: TopicId) -> Option<UndeletePlan> {
-        let (mut topic, mut answers) = (None, BTreeMap::new());
-        for node in 1..=self.router.client.clients.nodes {
-            if let Some(reply) = self.call(node, Call::Inspect(uuid_bytes(id.0))).await {
-                topic = reply.topic;
-                answers.insert(node, reply.logs);
-            }
-        }
-        let topic = topic?;
-        let plan = plan_undelete(&topic, &answers);
-        tracing::info!(%id, ?topic.partitions, ?answers, ?plan, "the operator has planned an undelete");
-        if let Err(reason) = self.accept(&topic, &plan) {
+    async fn attempt(&mut self, id: TopicId) -> Ended {
+        let options = UndeleteOptions {
+            name: SCRATCH.to_owned(),
+            replace: true,
+            configs: Vec::new(),
+        };
+        // Most interruptions hit the half that changes something.
+        let planning = if self.one_in(4) {
+            Interruption::draw(&mut self.router.client.dice, PLAN_AWAITS)
+        } else {
+            Interruption::NEVER
+        };
+        let Some(Ok(planned)) = planning.run(plan_undelete(self.connection.clone(), id, options)).await else {
+            return Ended::Unfinished;
+        };
+        tracing::info!(%id, ?planned.undeletion, "the operator has planned an undelete");
+        if let Err(reason) = self.accept(id, &planned.undeletion) {
             self.ledger.lock().undo.count(reason);
-            return None;
+            return Ended::Refused;
         }
-        for (node, partitions) in plan.claims.clone() {
-            let topic_id = uuid_bytes(id.0);
-            self.call(node, Call::Claim(ClaimKept { topic_id, partitions })).await?;
+        let applying = Interruption::draw(&mut self.router.client.dice, APPLY_AWAITS);
+        match applying.run(planned.apply(ACCEPTED)).await {
+            Some(Ok(done)) if done.unfinished.is_empty() => return Ended::Done,
+            Some(_) => {}
+            None => self.ledger.lock().undo.count(INTERRUPTED),
         }
-        Some(plan)
+        Ended::Unfinished
     }
 
-    /// Accepts no loss but the outcomes of the transactions that the plan calls unknown.
-    /// The error is a name for the run's statistics.
-    fn accept(&self, topic: &KeptTopic, plan: &UndeletePlan) -> Result<(), &'static str> {
-        let (mut ledger, topic_id) = (self.ledger.lock(), topic.id());
-        match plan.doubts.first() {
-            Some((_, Doubt::BrokerDown(_))) => return Err("undelete refused for a broker"),
-            Some(_) => return Err("undelete refused for a log"),
-            None => {}
-        }
+    /// Notes in the ledger what the operator consents to. The error is a name for the run's statistics.
+    fn accept(&self, topic_id: TopicId, undeletion: &Undeletion) -> Result<(), &'static str> {
+        undeletion.plan.doubts.check(ACCEPTED).map_err(|_| "refused undelete")?;
+        let (mut ledger, plan) = (self.ledger.lock(), undeletion.steps());
+        let topic = ledger.image.as_ref().and_then(|image| image.kept_topic(topic_id));
+        let topic = topic.ok_or("undelete left out after the deadline")?;
         for (before, logs) in topic.partitions.iter().zip(&plan.partitions) {
             let is_keeper =
                 |node: &NodeId| !ledger.undo.harmed.contains(&(*node, topic_id)) && !before.removing.contains(node);
@@ -176,6 +199,12 @@ impl Undoer {
             }
             ledger.undo.count("open transaction in an undelete");
         }
+        if let Some(replaced) = undeletion.plan.replaced_id.as_deref().and_then(TopicId::parse) {
+            ledger.undo.may_stay.insert(replaced);
+            ledger.proofs.on_deletion(SCRATCH, None);
+        }
+        let end = plan.spans.first().map(|span| (topic_id, span.end_offset));
+        ledger.undo.planned_ends.extend(end);
         ledger.undo.may_stay.insert(topic_id);
         ledger.undo.is_running = true;
         Ok(())

@@ -25,6 +25,7 @@ use super::journal::{Journal, Response};
 use super::sites::NAMES;
 use crate::clients::{COMMIT_MS, CREATE_MS, Clients, deletion};
 use crate::dialer::Site;
+use crate::epochs::Exchange;
 use crate::fabric::NodeId;
 use crate::transactions::{Place, Router, Target, without_aborted};
 
@@ -241,15 +242,18 @@ impl Actor {
         commits.rewinding.extend(self.router.has_repeated.then_some(offset));
     }
 
-    /// Fetches a group's offset. It must not be below a commit in this site, or above the commits in all sites (MIR-5).
-    pub(crate) async fn committed(&mut self, group: &'static str, place: Place) -> Option<Offset> {
+    /// Fetches a group's offset, without a check.
+    pub(super) async fn fetch_offset(
+        &mut self,
+        group: &'static str,
+        place: Place,
+    ) -> Option<(Exchange, Option<Offset>)> {
         let topic = OffsetFetchRequestTopic::default()
             .with_name(name(place))
             .with_partition_indexes(vec![place.index()]);
         let request = OffsetFetchRequest::default()
             .with_group_id(GroupId(group.into()))
             .with_topics(Some(vec![topic]));
-        let floor = self.journal.lock().commits(self.site, group, place).acked;
         let (exchange, response) = loop {
             let attempt = self
                 .router
@@ -262,6 +266,13 @@ impl Actor {
             }
         };
         let offset = Some(Offset(response.topics[0].partitions[0].committed_offset)).filter(|offset| offset.0 >= 0);
+        Some((exchange, offset))
+    }
+
+    /// Fetches a group's offset. It must not be below a commit in this site, or above the commits in all sites (MIR-5).
+    pub(crate) async fn committed(&mut self, group: &'static str, place: Place) -> Option<Offset> {
+        let floor = self.journal.lock().commits(self.site, group, place).acked;
+        let (exchange, offset) = self.fetch_offset(group, place).await?;
         let furthest = self.journal.lock().furthest(group, place);
         let commits = self.journal.lock().commits(self.site, group, place).clone();
         let why = || format!("{group} is at {offset:?} of {place:?}, outside of {floor:?} to {furthest:?}");

@@ -1,5 +1,5 @@
 //! The phases of a simulation with a mirror. B follows A. Then the clients move to B as planned, or A is lost. In that case
-//! B takes over, A returns and follows B, and the clients move back.
+//! B takes over, A returns and follows B, and the clients move back. At the end, `copy-back` returns the newest records.
 
 use super::crew::{Crew, EARLY, LATE};
 use super::operator::Operator;
@@ -107,7 +107,7 @@ fn follow(sites: &mut Sites<'_>, site: Site, early: Crew) -> Outcome<[Crew; 2]> 
     Ok([auditor, moved])
 }
 
-/// A planned stop under load, and the final checks.
+/// A planned stop under load, the final checks, and the way back.
 fn move_clients(sites: &mut Sites<'_>, mut operator: Operator, load: Load) -> Outcome {
     let site = operator.site;
     let readers = follow(sites, site, load.early)?;
@@ -124,7 +124,8 @@ fn move_clients(sites: &mut Sites<'_>, mut operator: Operator, load: Load) -> Ou
         sites.read_all(site)?;
         sites.worlds[site].invariants.compare_whole_logs();
     }
-    operator.check_late_records(sites)
+    operator.check_late_records(sites)?;
+    operator.copy_back(sites)
 }
 
 /// A is cut off, takes more writes, and dies. Returns the clients of B.

@@ -3,17 +3,19 @@
 //!
 //! - `sites`: the clusters, which share one time, and the faults in and between them.
 //! - `course`: the phases of a simulation.
-//! - `operator`: the calls of `klamm mirror`, and what they must have achieved.
+//! - `operator`, `stop`, `copy_back`: the commands of `klamm mirror`, and what they must have achieved.
 //! - `actor`, `crew`: the clients' requests, and the clients that repeat them.
 //! - `journal`: compares the clients' responses with the logs.
 //! - `watch`: compares each mirrored log with its source.
 
 mod actor;
+mod copy_back;
 mod course;
 mod crew;
 mod journal;
 mod operator;
 mod sites;
+mod stop;
 #[cfg(test)]
 mod tests;
 mod watch;

@@ -1,13 +1,11 @@
-//! The calls of `klamm mirror`, and what they must have achieved: MIR-5, MIR-7 and MIR-8.
+//! The calls of `klamm mirror` that set a mirror up and watch it.
 
 use metadata::proto::mirror_call::Call;
 use metadata::proto::{
     ConfigureMirror, MirrorCall, MirrorPartition, MirrorReply, MirrorSetting, MirrorSeverity, NoArguments, StartMirror,
-    StopMirror,
 };
-use types::{BrokerId, LeaderEpoch, Offset};
+use types::{LeaderEpoch, Offset};
 
-use super::crew::LATE;
 use super::sites::{NAMES, Outcome, Sites, ensure};
 use crate::dialer::Site;
 use crate::fabric::{BROKER_PORT, NodeId};
@@ -16,7 +14,6 @@ use crate::transactions::{Place, TABLE};
 
 /// `mirror.metadata.refresh.interval.ms`.
 pub(super) const REFRESH_MS: u64 = 300;
-const QUIET_MS: u32 = 300;
 const POLL_MS: u64 = 100;
 
 /// The operator of the mirror with which `site` follows `source`.
@@ -31,9 +28,6 @@ pub(crate) struct Operator {
     /// The last reply, for the text of a violation.
     last: Option<MirrorReply>,
 }
-
-/// The end offset of each partition on the source, and the offset of the group `LATE`.
-type Floors = [(Place, Offset, Option<Offset>); 3];
 
 impl Operator {
     pub(crate) fn create(sites: &mut Sites<'_>, source: Site, site: Site) -> Outcome<Self> {
@@ -227,154 +221,6 @@ impl Operator {
         self.call(sites, start(false, plan.cuts))?;
         sites.watch.cuts.clear();
         Ok(())
-    }
-
-    /// A planned stop. The source's `clients` are dropped after `load_ms`, unless faults stall them and the stop succeeds.
-    pub(super) fn stop<T>(&mut self, sites: &mut Sites<'_>, clients: T, load_ms: u64) -> Outcome {
-        sites.count(self.site, "planned stop");
-        let (mut clients, quiet_at) = (Some(clients), sites.now_ms() + load_ms);
-        // An attempt without a clear answer may still succeed, with what it has seen of the source.
-        let (mut floors, mut is_clear, mut is_first) = (self.floors(sites), true, true);
-        self.repeat(sites, ("LIVE", "the stop"), |operator, sites| {
-            drop(clients.take_if(|_| sites.now_ms() >= quiet_at));
-            if is_clear {
-                floors = operator.floors(sites);
-            }
-            let reply = operator.call(
-                sites,
-                Call::Stop(StopMirror {
-                    is_first,
-                    quiet_ms: QUIET_MS,
-                    force: false,
-                }),
-            )?;
-            operator.follow_hints(sites)?;
-            is_first &= reply.is_none();
-            is_clear &= reply
-                .as_ref()
-                .is_some_and(|reply| reply.findings.iter().all(|it| !it.subject.starts_with("mirror")));
-            Ok(reply.filter(|reply| reply.is_done))
-        })?;
-        drop(clients);
-        for (place, end, _) in floors {
-            self.check_complete(sites, place, end)?;
-        }
-        for (place, _, floor) in floors.into_iter().filter(|(.., floor)| floor.is_some()) {
-            let offset = sites.perform(self.site, |mut actor| async move { actor.committed(LATE, place).await })?;
-            let is_right = sites
-                .journal
-                .lock()
-                .commits(self.source, LATE, place)
-                .allows(floor, offset);
-            ensure(is_right, "MIR-5", || {
-                format!("{LATE} was at {floor:?} of {place:?}, and is at {offset:?} after the stop")
-            })?;
-        }
-        Ok(())
-    }
-
-    /// Deletes the records on the source that this site had deleted before it followed.
-    fn follow_hints(&self, sites: &mut Sites<'_>) -> Outcome {
-        for place in Place::ALL {
-            let (subject, below) = (
-                format!("partition {}-{}", place.topic(), place.index()),
-                sites.start(self.site, place),
-            );
-            let mut findings = self.last.iter().flat_map(|reply| &reply.findings);
-            if findings.any(|it| it.subject == subject && it.hint.starts_with("delete them on the source")) {
-                let below = below.min(sites.end(self.source, place));
-                let _ = sites.perform(self.source, |mut actor| async move {
-                    actor.delete_records(place, below).await
-                })?;
-            }
-        }
-        Ok(())
-    }
-
-    fn floors(&self, sites: &Sites<'_>) -> Floors {
-        Place::ALL.map(|place| {
-            (
-                place,
-                sites.end(self.source, place),
-                sites.journal.lock().commits(self.source, LATE, place).acked,
-            )
-        })
-    }
-
-    /// The source's end offset that the stop has stored.
-    fn stop_offset(&self, sites: &Sites<'_>, place: Place) -> Option<Offset> {
-        let image = sites.image(self.site);
-        let topic = image.mirror_topic(sites.id(self.site, place)?.topic_id)?;
-        topic
-            .stop_offsets
-            .get(usize::try_from(place.index()).ok()?)
-            .copied()
-            .map(Offset)
-    }
-
-    /// MIR-7: all in-sync replicas have the source's records below `floor`, and no write here has taken their offsets.
-    fn check_complete(&self, sites: &Sites<'_>, place: Place, floor: Offset) -> Outcome {
-        let (image, world) = (sites.image(self.site), &sites.worlds[self.site]);
-        let Some((id, partition)) = sites
-            .id(self.site, place)
-            .and_then(|id| Some((id, image.partition(id)?)))
-        else {
-            return ensure(floor == Offset::ZERO, "MIR-7", || format!("{place:?} is missing"));
-        };
-        let headers = sites
-            .written((self.site, id))
-            .batches(Offset::ZERO)
-            .map(|batch| batch.header);
-        let own = headers.filter(|header| Some(header.leader_epoch) >= partition.mirroring.stop_epoch());
-        // A host that has just lost its disk is still in the ISR.
-        let in_sync = sites
-            .replicas(self.site, place)
-            .filter(|it| partition.isr.contains(&BrokerId(it.node)) && !world.hosts[&it.node].dirty);
-        let ends = in_sync
-            .map(|replica| replica.log_end)
-            .chain(own.map(|header| header.base_offset));
-        let (end, stop) = (ends.min(), self.stop_offset(sites, place));
-        ensure(
-            stop >= Some(floor) && end.is_none_or(|end| Some(end) >= stop),
-            "MIR-7",
-            || {
-                format!(
-                    "the source had {floor} offsets of {place:?}, the stop names {stop:?}, and {end:?} are mirrored"
-                )
-            },
-        )
-    }
-
-    /// MIR-7: `describe` reports the records that the source has got after a planned stop.
-    pub(super) fn check_late_records(&mut self, sites: &mut Sites<'_>) -> Outcome {
-        for place in Place::ALL {
-            let (end, stop) = (sites.end(self.source, place), self.stop_offset(sites, place));
-            if let Some(stop) = stop.filter(|stop| *stop < end) {
-                sites.count(self.site, "write after the stop");
-                self.see(sites, "MIR-7", place, |it| it.records_after_stop >= end.0 - stop.0)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// `stop --force`. Afterwards no mirrored transaction may stay open (MIR-8).
-    pub(super) fn force(&mut self, sites: &mut Sites<'_>) -> Outcome<MirrorReply> {
-        sites.count(self.site, "forced stop");
-        let reply = self.insist(
-            sites,
-            &Call::Stop(StopMirror {
-                force: true,
-                ..StopMirror::default()
-            }),
-        )?;
-        for place in Place::ALL {
-            let end = sites.end(self.site, place);
-            sites.wait("MIR-8", "the mirrored transactions have ended", |sites| {
-                let end = end.min(sites.end(self.site, place));
-                end == Offset::ZERO || sites.replicas(self.site, place).any(|it| it.last_stable_offset >= end)
-            })?;
-        }
-        Ok(reply)
     }
 }
 

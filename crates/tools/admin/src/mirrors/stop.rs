@@ -133,6 +133,7 @@ async fn give_up(client: &mut MirrorClient, findings: Vec<Finding>) -> Result<St
         }
     }
     outcome.is_done = outcome.resumed.is_empty() && !outcome.stopped.is_empty();
+    outcome.is_done |= bugs::is_planted(bugs::Bug::AbandonedStopCountsAsDone);
     if !outcome.is_done {
         outcome.findings = findings;
     }

@@ -146,6 +146,10 @@ pub(super) async fn set_namesakes_aside(
 pub(super) async fn carry_out(brokers: &mut Brokers, rescue: Rescue, before: &[AsideLog]) -> Result<Rescued> {
     let plan = rescue.steps();
     let mut request = rescue.request_with_origin(&plan, before);
+    if bugs::is_planted(bugs::Bug::RescueCreatesBeforeClaim) {
+        request.partitions.clone_from(&plan.partitions);
+        call(brokers, any_of(brokers)?, Call::RescueTopic(request.clone()), 0).await?;
+    }
     let claim = |paths| {
         Call::Claim(SetAsidePaths {
             topic_id: request.topic_id.clone(),

@@ -205,6 +205,11 @@ impl Undeletion {
         Ok(undeletion)
     }
 
+    /// The logs that it will claim. Empty if an earlier run has created the topic.
+    pub fn steps(&self) -> &UndeletePlan {
+        &self.steps
+    }
+
     async fn complete_plan(&mut self, brokers: &mut Brokers, checked: KeptReply) -> Result<()> {
         let Self {
             plan,
@@ -306,6 +311,9 @@ impl Undeletion {
                     .or_default()
                     .push((*broker, request(Call::Claim(claim))));
             }
+        }
+        if bugs::is_planted(bugs::Bug::UndeleteSkipsClaims) {
+            rounds.clear();
         }
         for requests in rounds.into_values() {
             for (broker, response) in brokers.call_each(requests, timeout).await {

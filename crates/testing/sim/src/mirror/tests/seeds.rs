@@ -24,6 +24,9 @@ fn mirrors_keep_their_promises_under_faults() {
     assert!(reports.iter().any(|report| report.compacted > 0));
     for kind in [
         "planned stop",
+        "interrupted stop",
+        "copy back",
+        "interrupted copy back",
         "forced stop",
         "truncation",
         "fault between sites",
@@ -47,6 +50,8 @@ fn deliberate_bugs_of_mirrors_are_found() {
         (Bug::MirrorEpochNotRaised, "MIR-4", 2),
         (Bug::MirrorSharesProducerIds, "MIR-6", 1),
         (Bug::MirrorRewindsGroup, "MIR-5", 1),
+        (Bug::AbandonedStopCountsAsDone, "MIR-7", 1),
+        (Bug::CopyBackForgetsEarlierRuns, "ACK", 1),
     ] {
         assert_found(bug, &[promise], seed, Scenario::with_mirror, chaos);
     }

@@ -252,6 +252,9 @@ impl WayBack {
 
     /// Passes the records that the source has got. Returns false if it can't tell them.
     async fn pass_copied(&mut self, sides: &mut Sides, source: Bounds) -> Result<bool> {
+        if bugs::is_planted(bugs::Bug::CopyBackForgetsEarlierRuns) {
+            return Ok(true);
+        }
         let (place, mut alignment) = (&self.place.clone(), Alignment::new(self.first_copy));
         let mut originals = RecordReader::new(&mut sides.own, place, self.left.clone());
         let mut copies = RecordReader::new(&mut sides.source, place, self.first_copy.max(source.start)..source.end);
