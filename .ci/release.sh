@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores. With PACKAGES=DIR, the sections test the files of `cargo xtask release` in DIR instead.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic keeping processes damage queues ordered mirror bucket stores trust balance scale hosts growth costs overload differ clients schemas console image packages kubernetes upgrade ports)
+sections=(build logic keeping processes damage queues ordered mirror bucket stores trust combined balance scale hosts growth costs overload differ clients schemas console image packages kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -133,6 +133,11 @@ section_stores() {
 section_trust() {
   install_compiler
   check '1,000 seeds that judge the checks' cargo xtask sim --release --trust --seeds 1000
+}
+
+# Random subsets of the features on the same topics, in the simulation.
+section_combined() {
+  check '500 seeds with combined features' cargo xtask sim --release --combined --seeds 500
 }
 
 # The balancer in the simulation. Real clusters: one grows and shrinks under load, and one has 30 brokers.

@@ -109,6 +109,9 @@ enum Command {
         /// Run the schema registry, with hard deletes and compaction
         #[arg(long)]
         schemas: bool,
+        /// Run a random subset of the features on the same topics, and count how often each pair has met
+        #[arg(long)]
+        combined: bool,
         /// Optimise fully. The longer build pays from about 1,000 seeds on
         #[arg(long)]
         release: bool,
@@ -216,6 +219,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             overload,
             trust,
             schemas,
+            combined,
             release,
         } => sim::sim(
             &root,
@@ -237,6 +241,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--overload", overload),
                 ("--trust", trust),
                 ("--schemas", schemas),
+                ("--combined", combined),
             ],
         ),
         Command::Chaos {

@@ -48,6 +48,14 @@ impl Epochs {
         self.looked_ms = now_ms;
     }
 
+    /// Adds the epochs of a partition's predecessor, which are all lower.
+    pub(crate) fn inherit(&mut self, id: TopicIdPartition, former: TopicIdPartition) {
+        for ((_, node), rises) in self.rises.clone().into_iter().filter(|((of, _), _)| *of == former) {
+            self.rises.remove(&(former, node));
+            self.rises.entry((id, node)).or_default().splice(..0, rises);
+        }
+    }
+
     /// The leader epochs in which the node may have handled the request.
     pub(crate) fn of(&self, id: TopicIdPartition, exchange: Exchange) -> RangeInclusive<LeaderEpoch> {
         let lowest = self.last(id, exchange.node, |rise| rise.until_ms <= exchange.sent_ms);

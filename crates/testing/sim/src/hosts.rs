@@ -11,9 +11,10 @@ use tokio::sync::watch;
 use crate::clock::SKEW_MS;
 use crate::fabric::NodeId;
 use crate::faults::Crash;
+use crate::features::Feature;
 use crate::invariants::Violation;
 use crate::node::{Boot, Node, STOPPED};
-use crate::world::{Workload, World, fault};
+use crate::world::{Scenario, Workload, World, fault};
 use crate::{balance, mirror, queues, reach, streams, transactions};
 
 /// A process that exited because of a disk fault restarts after this time.
@@ -58,6 +59,36 @@ pub(crate) struct Host {
     pub(crate) crash: Option<Crash>,
     /// A copy of the disk, taken when an earlier process exited. [`End::Restore`] replaces the disk with this copy.
     pub(crate) copy: Option<MemoryFileSystem>,
+}
+
+impl Host {
+    /// A host with an empty disk, whose process starts at once.
+    pub(crate) fn new(scenario: &Scenario) -> Self {
+        Self {
+            disk: MemoryFileSystem::new(),
+            release: if scenario.starts_old {
+                Release::first()
+            } else {
+                Release::current()
+            },
+            has_broker: true,
+            gate: watch::Sender::new(true),
+            sync_time: watch::Sender::default(),
+            ailing: false,
+            heals_at: None,
+            crash: None,
+            copy: None,
+            wiped: false,
+            boot_id: 0,
+            clock_error_ms: 0,
+            lives: 0,
+            running: None,
+            start_at: Some(0),
+            frozen_until: None,
+            stopping: None,
+            dirty: false,
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,11 +149,32 @@ impl World {
         Ok(())
     }
 
+    /// The properties that the workload adds for a node that starts now.
+    fn settings(&self, node: NodeId) -> String {
+        match self.scenario.workload {
+            Workload::Ordinary => String::new(),
+            Workload::Transactions => transactions::SETTINGS.to_owned(),
+            Workload::Keeping => self.keeping.settings(),
+            Workload::Queues | Workload::Ordered => queues::settings(),
+            Workload::Streams => streams::SETTINGS.to_owned(),
+            Workload::Clocks => crate::wrong_clocks::SETTINGS.to_owned(),
+            Workload::Mirror => mirror::SETTINGS.to_owned(),
+            Workload::Bucket => self.tiering.settings(),
+            Workload::Balance => self.balancing.settings(node),
+            Workload::Reach => reach::SETTINGS.to_owned(),
+            Workload::Overload => crate::overload::SETTINGS.to_owned(),
+            Workload::Trust => self.trusting.settings(),
+            Workload::Schemas => crate::schemas::SETTINGS.to_owned(),
+            Workload::Combined(_) => crate::combined::settings(self, node),
+        }
+    }
+
     fn start(&mut self, node: NodeId) -> Result<(), Violation> {
         let (seed, skew) = (
             self.dice.next_u64(),
             self.jumped_ms + self.dice.random_range(-SKEW_MS..SKEW_MS),
         );
+        let settings = self.settings(node);
         let has_damaged_identity = self.meets_damaged_identity(node);
         let Some(host) = self.hosts.get_mut(&node) else {
             return Ok(());
@@ -134,7 +186,7 @@ impl World {
         let boot = Boot {
             node,
             voters: match self.scenario.workload {
-                Workload::Balance => balance::VOTERS,
+                Workload::Balance | Workload::Combined(_) => balance::VOTERS,
                 Workload::Reach | Workload::Overload => reach::VOTERS,
                 Workload::Trust => 1,
                 _ => self.scenario.nodes,
@@ -143,25 +195,10 @@ impl World {
             seed,
             boot_id: host.boot_id,
             synced: self.scenario.synced,
-            settings: match self.scenario.workload {
-                Workload::Ordinary => String::new(),
-                Workload::Transactions => transactions::SETTINGS.to_owned(),
-                Workload::Keeping => self.keeping.settings(),
-                Workload::Queues | Workload::Ordered => queues::settings(),
-                Workload::Streams => streams::SETTINGS.to_owned(),
-                Workload::Clocks => crate::wrong_clocks::SETTINGS.to_owned(),
-                Workload::Mirror => mirror::SETTINGS.to_owned(),
-                Workload::Bucket => self.tiering.settings(),
-                Workload::Balance => self.balancing.settings(node),
-                Workload::Reach => reach::SETTINGS.to_owned(),
-                Workload::Overload => crate::overload::SETTINGS.to_owned(),
-                Workload::Trust => self.trusting.settings(),
-                Workload::Schemas => crate::schemas::SETTINGS.to_owned(),
-            },
+            settings,
             bucket: match self.scenario.workload {
-                Workload::Bucket => Some(self.tiering.bucket(node)),
                 Workload::Trust => self.trusting.other_bucket(node).or(Some(self.tiering.bucket(node))),
-                _ => None,
+                _ => self.scenario.has(Feature::Bucket).then(|| self.tiering.bucket(node)),
             },
             release: host.release.clone(),
             has_broker: host.has_broker,

@@ -21,6 +21,7 @@
 //! `queues` has a share group, and `streams` a streams group. `mirror` has several clusters, of which one follows another.
 //! `tiering` has a bucket. In `balance`, brokers come and go. `reach` has lasting faults of the network.
 //! `trust` judges the checks that say "complete" and "safe". `schemas` has the schema registry.
+//! In `combined`, a random subset of the features meets on the same topics.
 //!
 //! The operators run the product's own procedures, and interrupt them (`procedures`).
 
@@ -28,12 +29,14 @@ mod balance;
 mod campaign;
 mod clients;
 mod clock;
+mod combined;
 mod dialer;
 mod entrance;
 mod entropy;
 mod epochs;
 mod fabric;
 mod faults;
+mod features;
 mod history;
 mod hosts;
 mod inflict;
@@ -73,6 +76,7 @@ mod upgrade_tests;
 pub use bugs::Bug;
 pub use campaign::campaign;
 pub use faults::FaultPlan;
+pub use features::Features;
 pub use invariants::Violation;
 pub use run::{Report, run};
 pub use world::{Scenario, Workload};

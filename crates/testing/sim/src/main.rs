@@ -18,7 +18,7 @@ const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
 const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--ordered] [--streams] \
-    [--mirror] [--clocks] [--bucket] [--balance] [--reach] [--overload] [--trust] [--schemas] \
+    [--mirror] [--clocks] [--bucket] [--balance] [--reach] [--overload] [--trust] [--schemas] [--combined] \
     [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
@@ -31,7 +31,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 14] = [
+const WORKLOADS: [Workload; 15] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -102,6 +102,11 @@ const WORKLOADS: [Workload; 14] = [
         scenario: Scenario::with_schemas,
         test: "one_schemas_seed",
     },
+    Workload {
+        flag: "--combined",
+        scenario: Scenario::combined,
+        test: "one_combined_seed",
+    },
 ];
 
 struct Arguments {
@@ -154,20 +159,23 @@ struct Sums {
     commits: u64,
     aborts: u64,
     faults: BTreeMap<String, u64>,
+    pairs: BTreeMap<String, u64>,
     broken: Vec<String>,
 }
 
 impl Sums {
     fn add(&mut self, line: &str) -> Option<()> {
-        let mut fields = line.splitn(10, '\t');
+        let mut fields = line.splitn(11, '\t');
         let seed = fields.next()?;
         let mut number = || fields.next()?.parse::<u64>().ok();
         let (virtual_ms, events, acked, consumed) = (number()?, number()?, number()?, number()?);
         self.commits += number()?;
         self.aborts += number()?;
-        for fault in fields.next()?.split(',').filter(|fault| !fault.is_empty()) {
-            let (kind, count) = fault.split_once('=')?;
-            *self.faults.entry(kind.to_owned()).or_default() += count.parse::<u64>().ok()?;
+        for sums in [&mut self.faults, &mut self.pairs] {
+            for entry in fields.next()?.split(',').filter(|entry| !entry.is_empty()) {
+                let (kind, count) = entry.split_once('=')?;
+                *sums.entry(kind.to_owned()).or_default() += count.parse::<u64>().ok()?;
+            }
         }
         let promise = fields.next()?;
         if promise != "-" {
@@ -300,6 +308,9 @@ fn tell(sums: &Sums, started: Instant, workload: &Workload) {
         .map(|(kind, count)| format!("{count} {kind}"))
         .collect();
     let _ = writeln!(out, "faults: {}", faults.join(", "));
+    for (pair, count) in &sums.pairs {
+        let _ = writeln!(out, "{count:>7} topics with {pair}");
+    }
     for broken in &sums.broken {
         let _ = writeln!(out, "{broken}");
     }

@@ -45,6 +45,8 @@ pub struct Report {
     pub aborts: usize,
     /// The number of injected faults of each kind.
     pub faults: BTreeMap<&'static str, u64>,
+    /// For each pair of features, the number of topics on which both have acted. Only the combined workload counts them.
+    pub pairs: BTreeMap<String, u64>,
     /// The guarantee that was violated, if any.
     pub violation: Option<Violation>,
     /// The run's last events, as text.
@@ -136,6 +138,7 @@ pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
         Workload::Overload => crate::overload::chaos,
         Workload::Trust => crate::trust::chaos,
         Workload::Schemas => crate::schemas::chaos,
+        Workload::Combined(_) => crate::combined::chaos,
     };
     run_with(scenario, kept_lines, middle)
 }
@@ -197,7 +200,7 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         Workload::Queues | Workload::Ordered => queues::live,
         Workload::Streams => streams::live,
         Workload::Clocks => crate::wrong_clocks::live,
-        Workload::Mirror | Workload::Trust => mirror::live,
+        Workload::Mirror | Workload::Trust | Workload::Combined(_) => mirror::live,
         Workload::Bucket => tiering::live,
         Workload::Balance => balance::live,
         Workload::Reach | Workload::Overload => reach::live,
@@ -216,6 +219,7 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         aborts: ledger.aborts() + world.counts.aborts,
         compacted: world.invariants.committed().removed(),
         faults: world.faults.clone(),
+        pairs: world.pairs.clone(),
         violation: outcome.err().map(|Violation { id, why }| Violation {
             id,
             why: why + &describe(&world),

@@ -3,6 +3,7 @@
 use bugs::Bug;
 
 use crate::faults::FaultPlan;
+use crate::features::{Feature, Features};
 
 /// The clients of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +36,8 @@ pub enum Workload {
     Trust,
     /// Registrations, hard deletes and look-ups in the schema registry.
     Schemas,
+    /// These features on the same topics.
+    Combined(Features),
 }
 
 /// The settings of a run.
@@ -63,6 +66,20 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    /// Whether the checks of a feature watch the run. A feature's own workload is a preset with only that feature.
+    pub(crate) fn has(&self, feature: Feature) -> bool {
+        match self.workload {
+            Workload::Combined(features) => features.has(feature),
+            Workload::Queues => feature == Feature::Queue,
+            Workload::Ordered => matches!(feature, Feature::Queue | Feature::Order),
+            Workload::Schemas => feature == Feature::Schemas,
+            Workload::Mirror => feature == Feature::Mirror,
+            Workload::Bucket => feature == Feature::Bucket,
+            Workload::Balance => feature == Feature::Drain,
+            _ => false,
+        }
+    }
+
     /// Whether files may be damaged. Other rules then decide which faults the cluster must survive.
     pub(crate) fn is_keeping(&self) -> bool {
         self.workload == Workload::Keeping

@@ -52,17 +52,20 @@ pub(crate) fn assert_kept(seed: u64, report: &Report) {
 }
 
 /// Runs seeds of a workload, and returns their reports. `KLAMM_SIM_FIRST` and `KLAMM_SIM_SEEDS` choose other seeds.
-/// `test` repeats one of them.
+/// `test` repeats one of them. A seed that fails prints its last events, and the others still run.
 pub(crate) fn run_seeds(scenario: fn(u64) -> Scenario, count: u64, test: &str) -> Vec<Report> {
     start_log();
     let first = number("KLAMM_SIM_FIRST").unwrap_or(1);
     let seeds = first..first + number("KLAMM_SIM_SEEDS").unwrap_or(count);
-    let reports: Vec<Report> = seeds.clone().map(|seed| run(scenario(seed), 1)).collect();
-    let broken = seeds.zip(&reports).filter_map(|(seed, report)| {
-        let Violation { id, why } = report.violation.as_ref()?;
-        Some(format!("seed {seed} breaks {id}: {}\n", why.lines().next()?))
-    });
-    let broken: String = broken.collect();
+    let (mut reports, mut broken) = (Vec::new(), String::new());
+    for seed in seeds {
+        let report = run(scenario(seed), 0);
+        if let Some(Violation { id, why }) = &report.violation {
+            println!("seed {seed} breaks {id}: {why}\n{}", report.tail.join("\n"));
+            broken += &format!("seed {seed} breaks {id}: {}\n", why.lines().next().unwrap_or_default());
+        }
+        reports.push(report);
+    }
     assert!(
         broken.is_empty(),
         "{broken}run one again with KLAMM_SIM_SEED=… cargo test -p sim {test}"
@@ -92,10 +95,14 @@ pub(crate) fn assert_found(
 ) {
     start_log();
     let broken = |seed, bug| run_with(Scenario { bug, ..scenario(seed) }, 1, middle).violation;
-    let finds = |seed: &u64| broken(*seed, Some(bug)).is_some_and(|it| promises.contains(&it.id));
-    let found = (seed..seed + 40).find(finds);
-    let seed = found.unwrap_or_else(|| panic!("{bug:?} wasn't found"));
-    println!("{bug:?}: seed {seed}");
+    let finds = |seed| {
+        broken(seed, Some(bug))
+            .filter(|it| promises.contains(&it.id))
+            .map(|it| (seed, it.why))
+    };
+    let found = (seed..seed + 40).find_map(finds);
+    let (seed, why) = found.unwrap_or_else(|| panic!("{bug:?} wasn't found"));
+    println!("{bug:?}: seed {seed}: {}", why.lines().next().unwrap_or_default());
     assert_eq!(broken(seed, None), None, "seed {seed} without {bug:?}");
 }
 

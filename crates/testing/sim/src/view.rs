@@ -22,8 +22,8 @@ pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 pub(crate) const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// The topic of the schema registry.
 pub(crate) const SCHEMAS_TOPIC: &str = "_schemas";
-/// The topics that are compacted.
-const COMPACTED: [&str; 4] = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TABLE, SCHEMAS_TOPIC];
+/// The topics that most workloads compact.
+pub(crate) const COMPACTED: [&str; 4] = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TABLE, SCHEMAS_TOPIC];
 
 /// One replica.
 #[derive(Debug, Clone)]
@@ -61,7 +61,7 @@ pub(crate) struct NodeView {
 
 impl NodeView {
     /// Reads a node's state. Must be called inside the node's tokio runtime, because it needs that runtime's clock.
-    pub(crate) fn of(node: NodeId, life: u64, running: &Node) -> Self {
+    pub(crate) fn of(node: NodeId, life: u64, running: &Node, compacted: &[&str]) -> Self {
         let parts = running.parts.lock();
         let quorum = parts.quorum.clone();
         let applied = quorum.as_ref().map(|quorum| Arc::clone(&quorum.images().borrow()));
@@ -84,7 +84,7 @@ impl NodeView {
                     high_watermark: status.high_watermark,
                     last_stable_offset: Offset(status.high_watermark.0 - partition.gauges().last_stable_offset_lag),
                     log_end: status.log_end_offset,
-                    is_compacted: COMPACTED.contains(&partition.topic().as_str()),
+                    is_compacted: compacted.contains(&partition.topic().as_str()),
                 };
                 replicas.insert(partition.id(), replica);
             }

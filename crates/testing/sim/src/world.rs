@@ -4,17 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use metadata::levels::Release;
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
-use storage::testing::MemoryFileSystem;
-use tokio::sync::watch;
 use types::TopicIdPartition;
 
 use crate::balance::Balancing;
 use crate::clients::Clients;
 use crate::dialer::Location;
 use crate::fabric::{CLIENT_NODE, Fabric, NodeId, Process, SLICE_MS, Weather};
+use crate::features::Feature;
 use crate::history::History;
 use crate::hosts::{End, Host};
 use crate::invariants::{Invariants, Violation};
@@ -29,7 +27,7 @@ use crate::scope::Scope;
 use crate::tiering::Tiering;
 use crate::trace::Trace;
 use crate::trust::Trusting;
-use crate::view::{NodeView, ReplicaView, event_partitions, newest_image, voters, watched_partitions};
+use crate::view::{COMPACTED, NodeView, ReplicaView, event_partitions, newest_image, voters, watched_partitions};
 
 /// The invariants are checked this often, and also before and after every fault.
 pub(crate) const LOOK_EVERY_MS: u64 = 10;
@@ -59,6 +57,10 @@ pub(crate) struct World {
     /// The replicas at the last check.
     pub(crate) replicas: Vec<ReplicaView>,
     pub(crate) counts: Counts,
+    /// The topics that are compacted.
+    pub(crate) compacted: Vec<&'static str>,
+    /// See [`crate::Report::pairs`].
+    pub(crate) pairs: BTreeMap<String, u64>,
     next_look: u64,
     pub(crate) heal_at: Option<u64>,
     /// Number of faults by kind.
@@ -100,35 +102,7 @@ impl World {
             stop: Arc::new(AtomicBool::new(false)),
             writing: Arc::new(AtomicUsize::new(0)),
         };
-        let hosts = (1..=scenario.nodes)
-            .map(|node| {
-                let host = Host {
-                    disk: MemoryFileSystem::new(),
-                    release: if scenario.starts_old {
-                        Release::first()
-                    } else {
-                        Release::current()
-                    },
-                    has_broker: true,
-                    gate: watch::Sender::new(true),
-                    sync_time: watch::Sender::default(),
-                    ailing: false,
-                    heals_at: None,
-                    crash: None,
-                    copy: None,
-                    wiped: false,
-                    boot_id: 0,
-                    clock_error_ms: 0,
-                    lives: 0,
-                    running: None,
-                    start_at: Some(0),
-                    frozen_until: None,
-                    stopping: None,
-                    dirty: false,
-                };
-                (node, host)
-            })
-            .collect();
+        let hosts = (1..=scenario.nodes).map(|node| (node, Host::new(&scenario))).collect();
         Ok(Self {
             scenario,
             now_ms: 0,
@@ -150,6 +124,8 @@ impl World {
             schemas: Arc::default(),
             replicas: Vec::new(),
             counts: Counts::default(),
+            compacted: COMPACTED.to_vec(),
+            pairs: BTreeMap::new(),
             next_look: 0,
             heal_at: None,
             faults: BTreeMap::new(),
@@ -254,27 +230,20 @@ impl World {
         let checked = if self.scenario.is_keeping() {
             let checked = self.invariants.check_roles(&views, &running, &self.history, &ailing);
             checked.and_then(|()| self.watch(&views))
-        } else if self.scenario.workload == Workload::Bucket {
-            let checked = self.invariants.check(&views, &running, &self.history, &ailing);
-            checked.and_then(|()| self.watch_bucket(&views))
-        } else if self.scenario.workload == Workload::Balance {
-            // These clusters have many replicas, and `watch_moves` sees every change of metadata at any interval.
-            self.next_look += 3 * LOOK_EVERY_MS;
-            let checked = self.invariants.check(&views, &running, &self.history, &ailing);
-            checked.and_then(|()| self.watch_moves())
         } else if self.scenario.workload == Workload::Trust {
             self.next_look += 3 * LOOK_EVERY_MS;
             let checked = self.invariants.check_roles(&views, &running, &self.history, &ailing);
             checked.and_then(|()| self.judge_new_points())
-        } else if self.scenario.workload == Workload::Schemas {
-            let checked = self.invariants.check(&views, &running, &self.history, &ailing);
-            checked.and_then(|()| self.watch_schemas())
         } else {
-            if matches!(self.scenario.workload, Workload::Reach | Workload::Overload) {
+            self.next_look += match self.scenario.workload {
+                // These clusters have many replicas, and `watch_moves` sees every change of metadata at any interval.
+                Workload::Balance => 3 * LOOK_EVERY_MS,
                 // These runs are long, and little happens in them.
-                self.next_look += 4 * LOOK_EVERY_MS;
-            }
-            self.invariants.check(&views, &running, &self.history, &ailing)
+                Workload::Reach | Workload::Overload => 4 * LOOK_EVERY_MS,
+                _ => 0,
+            };
+            let checked = self.invariants.check(&views, &running, &self.history, &ailing);
+            checked.and_then(|()| self.watch_features(&views))
         };
         for replica in views.iter().flat_map(|view| view.replicas.values()) {
             let (high, end) = (
@@ -285,11 +254,24 @@ impl World {
         }
         self.note_cleaned(&views);
         self.clients.epochs.lock().on_look(&views, self.now_ms);
-        if matches!(self.scenario.workload, Workload::Queues | Workload::Ordered) {
-            self.watch_queue(&views);
-        }
         self.replicas = views.into_iter().flat_map(|view| view.replicas.into_values()).collect();
         checked
+    }
+
+    fn watch_features(&mut self, views: &[NodeView]) -> Result<(), Violation> {
+        if self.scenario.has(Feature::Queue) {
+            self.watch_queue(views);
+        }
+        if self.scenario.has(Feature::Bucket) {
+            self.watch_bucket(views)?;
+        }
+        if self.scenario.has(Feature::Drain) {
+            self.watch_moves()?;
+        }
+        if self.scenario.has(Feature::Schemas) {
+            self.watch_schemas()?;
+        }
+        Ok(())
     }
 
     /// The state of every running node.
@@ -299,7 +281,11 @@ impl World {
             .iter()
             .filter_map(|(node, host)| Some((*node, host.lives, host.running.as_ref()?)));
         running
-            .map(|(node, life, running)| running.scope.inside(|| NodeView::of(node, life, running)))
+            .map(|(node, life, running)| {
+                running
+                    .scope
+                    .inside(|| NodeView::of(node, life, running, &self.compacted))
+            })
             .collect()
     }
 
@@ -310,7 +296,10 @@ impl World {
         let Some(image) = newest_image(views) else { return };
         let voters = voters(views);
         for (node, host) in self.hosts.iter_mut().filter(|(_, host)| host.dirty) {
-            let partitions = if matches!(self.scenario.workload, Workload::Keeping | Workload::Bucket) {
+            let partitions = if matches!(
+                self.scenario.workload,
+                Workload::Keeping | Workload::Bucket | Workload::Combined(_)
+            ) {
                 image.partitions_of(types::BrokerId(*node)).collect()
             } else {
                 watched_partitions(&image)
@@ -327,7 +316,8 @@ impl World {
                 .find(|view| view.node == *node)
                 .and_then(|view| view.broker_epoch);
             let registered = image.broker(types::BrokerId(*node)).map(|broker| broker.epoch);
-            let votes = !host.wiped || voters.contains(node);
+            let is_only_broker = views.iter().any(|view| view.node == *node && view.quorum.is_none());
+            let votes = !host.wiped || is_only_broker || voters.contains(node);
             if votes && epoch.is_some() && epoch == registered && partitions.iter().all(in_sync) {
                 host.dirty = false;
                 host.wiped = false;

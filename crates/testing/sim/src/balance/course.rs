@@ -8,7 +8,7 @@ use metadata::MetadataImage;
 use rand::Rng;
 
 use super::operator::Order;
-use super::shape::{HOSTS, Shape};
+use super::shape::{HOSTS, Policy, Shape, VOTERS};
 use super::watch::Watch;
 use crate::clients::{TOPIC, Writer};
 use crate::fabric::NodeId;
@@ -37,7 +37,21 @@ pub(crate) struct Balancing {
 
 impl Balancing {
     pub(crate) fn new(seed: u64) -> Self {
-        let shape = Shape::from_seed(seed);
+        Self::of(Shape::from_seed(seed))
+    }
+
+    /// For a cluster in which only drains move replicas. They are slow, so that other work meets them.
+    pub(crate) fn for_drains() -> Self {
+        Self::of(Shape {
+            founders: VOTERS,
+            racks: 1,
+            policy: Policy::Leaders,
+            has_ballast: false,
+            bytes_per_second: 20_000,
+        })
+    }
+
+    fn of(shape: Shape) -> Self {
         Self {
             shape,
             watch: Watch::new(shape),

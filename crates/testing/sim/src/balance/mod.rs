@@ -17,4 +17,5 @@ mod tests;
 mod watch;
 
 pub(crate) use course::{Balancing, chaos, live};
+pub(crate) use operator::drain;
 pub(crate) use shape::VOTERS;

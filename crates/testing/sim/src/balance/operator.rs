@@ -175,19 +175,26 @@ impl World {
         self.call_balancer(call).map(drop)
     }
 
-    /// Repeats a call until it succeeds.
     fn call_balancer(&mut self, call: BalanceCall) -> Outcome<BalanceStatus> {
-        let mut client = Client::new(self.clients.clone(), self.seed());
-        let request = call.request();
-        self.perform(&format!("{call:?}"), async move {
-            loop {
-                match ask(&mut client, &request).await {
-                    Some(reply) if reply.error_code == 0 => return reply.status.unwrap_or_default(),
-                    reply => tracing::info!(?reply, "a call to the balancer failed"),
-                }
-                client.back_off().await;
-            }
-        })
+        let client = Client::new(self.clients.clone(), self.seed());
+        self.perform(&format!("{call:?}"), insist(client, call))
+    }
+}
+
+/// Orders the drain of a broker.
+pub(crate) async fn drain(client: Client, node: NodeId) {
+    insist(client, call(BalanceAction::Drain, node)).await;
+}
+
+/// Repeats a call until it succeeds.
+async fn insist(mut client: Client, call: BalanceCall) -> BalanceStatus {
+    let request = call.request();
+    loop {
+        match ask(&mut client, &request).await {
+            Some(reply) if reply.error_code == 0 => return reply.status.unwrap_or_default(),
+            reply => tracing::info!(?reply, "a call to the balancer failed"),
+        }
+        client.back_off().await;
     }
 }
 

@@ -21,11 +21,12 @@ use crate::fabric::NodeId;
 use crate::node::Node;
 use crate::view::{NodeView, ReplicaView, committed_after, has_older_epoch_at};
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 struct Fixed {
     /// Batches by base offset, as they were first seen. Of a compacted batch, the copy with the most records.
     batches: BTreeMap<Offset, Bytes>,
     end: Offset,
+    is_compacted: bool,
     compacted: CompactedLog,
     stable: StableOffsets,
     /// A mirrored log may restart at this offset or below.
@@ -63,6 +64,9 @@ impl CommittedLog {
     ) -> Result<(), Violation> {
         self.blind = false;
         self.looks += 1;
+        if let Some(image) = image {
+            self.follow_successors(image);
+        }
         for view in views {
             let Some(node) = running.get(&view.node) else { continue };
             for replica in view.replicas.values() {
@@ -82,6 +86,31 @@ impl CommittedLog {
             }
         }
         self.check_leaders(views, image)
+    }
+
+    /// UNDO-2: an undeleted or rescued topic must have all that its predecessor has committed.
+    fn follow_successors(&mut self, image: &MetadataImage) {
+        for topic in image.topics() {
+            let Some(&topic_id) = image.predecessors(topic.id).first() else {
+                continue;
+            };
+            for (id, _) in topic.partitions_with_ids() {
+                let former = TopicIdPartition { topic_id, ..id };
+                if let (None, Some(fixed)) = (self.fixed.get(&id), self.fixed.get(&former)) {
+                    self.fixed.insert(id, fixed.clone());
+                    self.deletable.insert(id, self.deletable(former));
+                }
+            }
+        }
+    }
+
+    pub(crate) fn is_compacted(&self, id: TopicIdPartition) -> bool {
+        self.fixed.get(&id).is_some_and(|fixed| fixed.is_compacted)
+    }
+
+    /// The number of records that compaction has removed from a partition.
+    pub(crate) fn removed_from(&self, id: TopicIdPartition) -> usize {
+        self.fixed.get(&id).map_or(0, |fixed| fixed.compacted.removed())
     }
 
     pub(super) fn compare_whole_logs(&mut self) {
@@ -239,6 +268,7 @@ impl CommittedLog {
         *compared = (*compared).min(replica.log_end);
         let fixed = self.fixed.entry(replica.id).or_default();
         let deletable = self.deletable.get(&replica.id).copied().unwrap_or_default();
+        fixed.is_compacted = true;
         let broken = |why: String| Violation::new("COMPACT", format!("{why}: {replica:?}"));
         let (from, mut offsets) = (*compared, BTreeSet::new());
         while *compared < replica.high_watermark {

@@ -13,7 +13,7 @@ use records::Batch;
 use types::{Offset, ProducerId};
 
 /// The committed part of a compacted log.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(super) struct CompactedLog {
     records: BTreeMap<Offset, (Bytes, Option<Bytes>)>,
     /// The offset of the newest record of each key.

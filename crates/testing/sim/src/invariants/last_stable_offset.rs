@@ -12,7 +12,7 @@ use crate::fabric::NodeId;
 use crate::view::ReplicaView;
 
 /// The transactions in the committed part of one log.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(super) struct StableOffsets {
     /// The batches of the transactions without a marker.
     open: BTreeMap<ProducerId, Vec<Range<Offset>>>,

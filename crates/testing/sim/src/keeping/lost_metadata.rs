@@ -62,7 +62,7 @@ impl World {
         self.rescue_and_read()
     }
 
-    fn empty_all_metadata(&mut self) -> Result<(), Violation> {
+    pub(crate) fn empty_all_metadata(&mut self) -> Result<(), Violation> {
         self.kill_all()?;
         (1..=self.scenario.nodes).for_each(|node| self.empty_metadata(node));
         Ok(())

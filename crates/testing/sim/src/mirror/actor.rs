@@ -7,7 +7,7 @@ use std::time::Duration;
 use metadata::proto::{MirrorCall, MirrorReply};
 use parking_lot::Mutex;
 use rand::Rng;
-use records::{BatchBuilder, NewRecord};
+use records::{BatchBuilder, NewRecord, RecordHeader};
 use types::{ErrorCode, Offset, ProducerIdAndEpoch};
 use wire::OwnCall as _;
 use wire::messages::delete_topics_request::DeleteTopicState;
@@ -21,7 +21,7 @@ use wire::messages::{
     OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, TopicName, TransactionalId,
 };
 
-use super::journal::{Journal, Response};
+use super::journal::{Journal, Response, Transaction};
 use super::sites::NAMES;
 use crate::clients::{COMMIT_MS, CREATE_MS, Clients, deletion};
 use crate::dialer::Site;
@@ -34,6 +34,9 @@ const EXPECTED: [ErrorCode; 3] = [
     ErrorCode::OffsetNotAvailable,
     ErrorCode::PolicyViolation,
 ];
+/// A producer that runs through an undelete also gets UNKNOWN_PRODUCER_ID.
+pub(super) const EXPECTED_WITH_UNDO: [ErrorCode; 4] =
+    [EXPECTED[0], EXPECTED[1], EXPECTED[2], ErrorCode::UnknownProducerId];
 const FETCH_ANSWER: Duration = Duration::from_millis(500);
 const OPERATOR_ANSWER: Duration = Duration::from_secs(12);
 /// The number of keys. With so few, compaction soon removes records.
@@ -47,6 +50,8 @@ pub(crate) struct Producer {
     id: Option<&'static str>,
     pub(super) identity: ProducerIdAndEpoch,
     sequences: BTreeMap<Place, i32>,
+    /// The open transaction, as an index into [`Journal::transactions`].
+    transaction: Option<usize>,
     /// The bytes that are added to each key.
     pub(super) padding: usize,
 }
@@ -104,6 +109,7 @@ impl Actor {
             id,
             identity,
             sequences: BTreeMap::new(),
+            transaction: None,
             padding: 0,
         })
     }
@@ -124,6 +130,12 @@ impl Actor {
             let key = (value % KEYS).to_string() + &" ".repeat(producer.padding);
             let mut record = NewRecord::new(now, key, value.to_string());
             record.value.take_if(|_| is_tombstone(value));
+            record
+                .headers
+                .extend(self.journal.lock().schema_id.map(|id| RecordHeader {
+                    key: "__value_schema_id".into(),
+                    value: Some(schema::framing::with_prefix(id, &[]).into()),
+                }));
             batch.append(record);
         }
         let partition = PartitionProduceData::default()
@@ -148,11 +160,25 @@ impl Actor {
         let mut journal = self.journal.lock();
         journal.counts.acked += u64::from(count);
         journal.acked.insert((self.site, place), base.plus(count.into()));
+        if producer.id.is_some() {
+            let at = *producer.transaction.get_or_insert_with(|| {
+                journal.transactions.push(Transaction {
+                    batches: Vec::new(),
+                    is_committed: Some(false),
+                });
+                journal.transactions.len() - 1
+            });
+            journal.transactions[at].batches.push((place, base));
+        }
         Ok(base)
     }
 
     pub(crate) async fn end(&mut self, producer: &mut Producer, commit: bool) -> Result<(), ErrorCode> {
         let id = producer.id.unwrap_or_default();
+        let committing = producer.transaction.take().filter(|_| commit);
+        if let Some(at) = committing {
+            self.journal.lock().transactions[at].is_committed = None;
+        }
         let request = EndTxnRequest::default()
             .with_transactional_id(TransactionalId(id.into()))
             .with_producer_id(producer.identity.id.0.into())
@@ -164,6 +190,9 @@ impl Actor {
             .await?;
         producer.identity = ProducerIdAndEpoch::new(response.producer_id.0, response.producer_epoch);
         producer.sequences.clear();
+        if let Some(at) = committing {
+            self.journal.lock().transactions[at].is_committed = Some(true);
+        }
         let counts = &mut self.journal.lock().counts;
         counts.commits += usize::from(commit);
         counts.aborts += usize::from(!commit);
@@ -243,7 +272,7 @@ impl Actor {
     }
 
     /// Fetches a group's offset, without a check.
-    pub(super) async fn fetch_offset(
+    pub(crate) async fn fetch_offset(
         &mut self,
         group: &'static str,
         place: Place,

@@ -34,7 +34,7 @@ type Copies = BTreeMap<Offset, Offset>;
 
 impl Operator {
     /// Repeats the command until it succeeds, or refuses with a reason. Both sites must be at rest.
-    pub(super) fn copy_back(&mut self, sites: &mut Sites<'_>) -> Outcome {
+    pub(crate) fn copy_back(&mut self, sites: &mut Sites<'_>) -> Outcome {
         let ways = Place::ALL.map(|place| Way {
             place,
             stop: self.stop_offset(sites, place).unwrap_or_default(),
@@ -66,7 +66,7 @@ impl Operator {
         sites.recover(self.source)?;
         sites.finish_checks()?;
         for (way, end) in ways.into_iter().zip(ends) {
-            let is_done = result.is_done && ["", way.place.topic()].contains(&self.topics);
+            let is_done = result.is_done && self.topics.split('|').any(|it| ["", way.place.topic()].contains(&it));
             let copies = self.check_copies(sites, way, if is_done { end } else { way.stop })?;
             for group in [EARLY, LATE].into_iter().filter(|_| is_done) {
                 self.check_position(sites, way, group, &copies)?;
@@ -113,7 +113,8 @@ impl Operator {
                 continue;
             }
             let is_deleted = sites.start(self.site, place).max(sites.start(self.source, place)) > stop;
-            let may_be_compacted = place == Place::Table && sites.end(self.source, place) > first_copy;
+            let may_be_compacted = sites.worlds[self.site].compacted.contains(&place.topic())
+                && sites.end(self.source, place) > first_copy;
             ensure(first_copy > stop || is_deleted || may_be_compacted, "LIVE", || {
                 format!("{place:?} is refused without a reason: {result:?}")
             })?;
@@ -135,7 +136,7 @@ impl Operator {
         for record in &originals {
             let is_same =
                 |it: &Record| it.key == record.key && it.value == record.value && it.timestamp == record.timestamp;
-            let is_replaced = place == Place::Table
+            let is_replaced = sites.worlds[self.site].compacted.contains(&place.topic())
                 && originals
                     .iter()
                     .any(|it| it.offset > record.offset && it.key == record.key);

@@ -80,15 +80,16 @@ fn start_load(sites: &mut Sites<'_>, site: Site) -> Outcome<Load> {
     wait_for_writes(sites, site).map(|()| load)
 }
 
-fn wait_for_writes(sites: &mut Sites<'_>, site: Site) -> Outcome {
+pub(crate) fn wait_for_writes(sites: &mut Sites<'_>, site: Site) -> Outcome {
     sites.journal.lock().acked.retain(|key, _| key.0 != site);
+    let has_transactions = sites.has_transactions();
     let commits = sites.journal.lock().counts.commits;
     sites.wait(
         "LIVE",
         "every partition takes writes, and a transaction commits",
         |sites| {
             let journal = sites.journal.lock();
-            journal.counts.commits > commits
+            (journal.counts.commits > commits || !has_transactions)
                 && Place::ALL
                     .iter()
                     .all(|place| journal.acked.contains_key(&(site, *place)))

@@ -1,5 +1,6 @@
 //! The clients that run until the operator ends them.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use rand::Rng;
@@ -14,7 +15,7 @@ use crate::transactions::Place;
 /// The group that moves while the topics are still mirrored.
 pub(super) const EARLY: &str = "early";
 /// The group that moves after the stop.
-pub(super) const LATE: &str = "late";
+pub(crate) const LATE: &str = "late";
 const TRANSACTION_TIMEOUT_MS: i32 = 800;
 
 /// Running clients. Dropping them kills them, also in the middle of a transaction.
@@ -37,12 +38,12 @@ impl Sites<'_> {
     }
 
     /// An idempotent and two transactional producers. They keep trying while the topics are mirrored (MIR-2).
-    pub(super) fn producers(&mut self, site: Site) -> Crew {
-        let ids = [None, Some("first"), Some("second")];
+    pub(crate) fn producers(&mut self, site: Site) -> Crew {
+        let ids = [None, Some("first"), Some("second")].map(|id| id.filter(|_| self.has_transactions()));
         Crew(ids.map(|id| self.hire(site, |actor| actor.produce(id))).into())
     }
 
-    pub(super) fn consumer(&mut self, site: Site, group: &'static str) -> Crew {
+    pub(crate) fn consumer(&mut self, site: Site, group: &'static str) -> Crew {
         Crew(vec![self.hire(site, |actor| actor.consume(group))])
     }
 
@@ -52,18 +53,26 @@ impl Sites<'_> {
     }
 
     /// A client that deletes records.
-    pub(super) fn deleter(&mut self, site: Site) -> Crew {
+    pub(crate) fn deleter(&mut self, site: Site) -> Crew {
         Crew(vec![self.hire(site, Actor::delete)])
     }
 
     /// Reads all that is committed so far from every replica, with `read_committed`.
-    pub(super) fn read_all(&mut self, site: Site) -> Outcome {
+    pub(crate) fn read_all(&mut self, site: Site) -> Outcome {
         let mut readers = Vec::new();
         for place in Place::ALL {
             // `Self::end` may be a log start from before a truncation.
             let committed = self.worlds[site].invariants.committed();
             let end = self.id(site, place).map_or(Offset::ZERO, |id| committed.end(id));
-            readers.extend((1..=3).map(|node| self.actor(site).read_replica(node, place, Offset::ZERO..end)));
+            let nodes = self
+                .id(site, place)
+                .and_then(|id| Some(self.image(site).partition(id)?.replicas.clone()));
+            let nodes = BTreeSet::from_iter(nodes.iter().flatten().map(|node| node.0));
+            readers.extend(
+                nodes
+                    .into_iter()
+                    .map(|node| self.actor(site).read_replica(node, place, Offset::ZERO..end)),
+            );
         }
         self.perform(site, |_| futures::future::join_all(readers)).map(drop)
     }

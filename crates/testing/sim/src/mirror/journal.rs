@@ -10,6 +10,7 @@ use super::watch::{Written, records_of};
 use crate::clients::values_of;
 use crate::dialer::Site;
 use crate::epochs::Exchange;
+use crate::features::Feature;
 use crate::run::Counts;
 use crate::transactions::Place;
 use crate::view::{OFFSETS_TOPIC, partitions_of};
@@ -34,7 +35,7 @@ pub(crate) enum Response {
 
 impl Response {
     /// Whether an acknowledgement or a fetch agrees with the log. `None` until the invariants have seen its records.
-    pub(crate) fn agrees_with(&self, written: Written<'_>, place: Place) -> Option<bool> {
+    pub(crate) fn agrees_with(&self, written: Written<'_>) -> Option<bool> {
         let end = written.0.end(written.1);
         match self {
             Self::Acked(offset, value) if *offset < end => {
@@ -49,7 +50,7 @@ impl Response {
                 range,
                 high_watermark,
                 values,
-            } if *high_watermark <= end => Some(is_read_right(written, place, range, values.clone())),
+            } if *high_watermark <= end => Some(is_read_right(written, range, values.clone())),
             _ => None,
         }
     }
@@ -71,6 +72,15 @@ impl Commits {
     }
 }
 
+/// A transaction, as its producer knows it.
+#[derive(Debug)]
+pub(crate) struct Transaction {
+    /// Where its batches were acknowledged.
+    pub(crate) batches: Vec<(Place, Offset)>,
+    /// `None` if a commit was sent, and wasn't confirmed.
+    pub(crate) is_committed: Option<bool>,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Journal {
     pub(crate) unjudged: Vec<(Site, Place, Response)>,
@@ -84,6 +94,9 @@ pub(crate) struct Journal {
     /// Each record has another number as its value.
     pub(crate) next_value: usize,
     pub(crate) counts: Counts,
+    pub(crate) transactions: Vec<Transaction>,
+    /// The schema id that each record has in a header.
+    pub(crate) schema_id: Option<i32>,
 }
 
 impl Journal {
@@ -103,7 +116,13 @@ impl Sites<'_> {
     pub(super) fn judge_responses(&self) -> Outcome {
         let responses = std::mem::take(&mut self.journal.lock().unjudged);
         for (site, place, response) in responses {
-            let Some(id) = self.id(site, place) else { continue };
+            let Some(id) = self.id(site, place) else {
+                if self.worlds[site].scenario.has(Feature::Undo) {
+                    // The undeleted topic must agree with it.
+                    self.journal.lock().unjudged.push((site, place, response));
+                }
+                continue;
+            };
             let (written, end) = (self.written((site, id)), self.end(site, place));
             let why = || {
                 format!(
@@ -111,7 +130,7 @@ impl Sites<'_> {
                     NAMES[site]
                 )
             };
-            match (&response, response.agrees_with(written, place)) {
+            match (&response, response.agrees_with(written)) {
                 (Response::Acked(..), Some(agrees)) => ensure(agrees, "ACK", why)?,
                 (_, Some(agrees)) => ensure(agrees, "MIR-3", why)?,
                 (Response::MirroredOffset(offset, at_ms), _) if self.has_seen_all(site, place, *at_ms) => {
@@ -127,7 +146,7 @@ impl Sites<'_> {
     }
 
     /// Whether another node may have been the group coordinator when this one answered.
-    fn may_be_deposed(&self, site: Site, exchange: Exchange) -> bool {
+    pub(crate) fn may_be_deposed(&self, site: Site, exchange: Exchange) -> bool {
         let epochs = self.worlds[site].clients.epochs.lock();
         let coordinators = partitions_of(&self.image(site), OFFSETS_TOPIC);
         coordinators.iter().any(|id| !epochs.was_newest(*id, exchange))
@@ -142,12 +161,7 @@ impl Sites<'_> {
 }
 
 /// Whether `values` are the visible records of the range, except for those that compaction may remove.
-fn is_read_right(
-    written: Written<'_>,
-    place: Place,
-    range: &Range<Offset>,
-    mut values: BTreeMap<Offset, usize>,
-) -> bool {
+fn is_read_right(written: Written<'_>, range: &Range<Offset>, mut values: BTreeMap<Offset, usize>) -> bool {
     let batches = written
         .batches(range.start)
         .take_while(|batch| batch.header.base_offset < range.end);
@@ -161,7 +175,7 @@ fn is_read_right(
                 // A tombstone may have expired.
                 _ if record.value.is_none() => true,
                 Some(value) => record.value == Some(value.to_string().into()),
-                None => place == Place::Table && written.is_replaced(&record),
+                None => written.is_compacted() && written.is_replaced(&record),
             });
     has_all && values.is_empty()
 }

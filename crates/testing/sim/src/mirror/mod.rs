@@ -21,8 +21,8 @@ mod tests;
 mod watch;
 
 pub(crate) use actor::{Actor, KEYS, Producer, TOMBSTONE_EVERY};
-pub(crate) use course::{COMPACTED, SETTINGS, chaos, live};
-pub(crate) use crew::Crew;
+pub(crate) use course::{COMPACTED, SETTINGS, chaos, live, wait_for_writes};
+pub(crate) use crew::{Crew, LATE};
 pub(crate) use journal::{Journal, Response};
 pub(crate) use operator::Operator;
 pub(crate) use sites::{A, B, FOR_LONG_MS, Outcome, Sites, ensure, play};

@@ -122,7 +122,7 @@ impl Operator {
     }
 
     /// Starts the mirror, and waits for its topics.
-    pub(super) fn start(&mut self, sites: &mut Sites<'_>) -> Outcome {
+    pub(crate) fn start(&mut self, sites: &mut Sites<'_>) -> Outcome {
         self.insist(sites, &Call::Start(StartMirror::default()))?;
         sites.wait("LIVE", "the mirror has its topics", |sites| self.has_all_topics(sites))
     }

@@ -7,12 +7,13 @@ use parking_lot::Mutex;
 use rand::Rng;
 use types::{Offset, PartitionIndex, TopicIdPartition};
 
-use super::actor::Actor;
+use super::actor::{Actor, EXPECTED_WITH_UNDO};
 use super::journal::Journal;
 use super::watch::Watch;
 use crate::dialer::{Location, Site, Tamper};
 use crate::fabric::SLICE_MS;
 use crate::faults::Fault;
+use crate::features::Feature;
 use crate::invariants::Violation;
 use crate::run::{SETTLE_MS, describe};
 use crate::transactions::Place;
@@ -85,6 +86,11 @@ impl Sites<'_> {
         self.worlds[A].now_ms
     }
 
+    pub(super) fn has_transactions(&self) -> bool {
+        let scenario = &self.worlds[A].scenario;
+        scenario.workload == Workload::Mirror || scenario.has(Feature::Transactions)
+    }
+
     pub(crate) fn draw(&mut self, range: std::ops::Range<u64>) -> u64 {
         self.worlds[A].dice.random_range(range)
     }
@@ -116,13 +122,13 @@ impl Sites<'_> {
     }
 
     /// The highest log start offset so far.
-    pub(super) fn start(&self, site: Site, place: Place) -> Offset {
+    pub(crate) fn start(&self, site: Site, place: Place) -> Offset {
         self.id(site, place)
             .map_or(Offset::ZERO, |id| self.watch.start(site, id))
     }
 
     /// The first offset that is neither committed nor deleted.
-    pub(super) fn end(&self, site: Site, place: Place) -> Offset {
+    pub(crate) fn end(&self, site: Site, place: Place) -> Offset {
         let end = |id| {
             self.worlds[site]
                 .invariants
@@ -135,7 +141,12 @@ impl Sites<'_> {
 
     pub(crate) fn actor(&mut self, site: Site) -> Actor {
         let world = &mut self.worlds[site];
-        Actor::new(world.clients.clone(), world.seed(), site, Arc::clone(&self.journal))
+        let mut actor = Actor::new(world.clients.clone(), world.seed(), site, Arc::clone(&self.journal));
+        actor.writes_tombstones = world.scenario.has(Feature::Compaction);
+        if world.scenario.has(Feature::Undo) {
+            actor.router = actor.router.expecting(&EXPECTED_WITH_UNDO);
+        }
+        actor
     }
 
     pub(crate) fn run_for(&mut self, ms: u64) -> Outcome {
@@ -145,7 +156,7 @@ impl Sites<'_> {
                 let ran = world.run_for(SLICE_MS);
                 ran.map_err(|Violation { id, why }| Violation::new(id, format!("site {name}: {why}")))?;
             }
-            if self.worlds[A].scenario.workload == Workload::Mirror && self.now_ms().is_multiple_of(LOOK_EVERY_MS) {
+            if self.worlds[A].scenario.workload != Workload::Trust && self.now_ms().is_multiple_of(LOOK_EVERY_MS) {
                 self.watch_logs()?;
                 self.judge_responses()?;
                 self.cause_faults()?;
@@ -184,7 +195,7 @@ impl Sites<'_> {
     }
 
     /// Waits until the checks have seen all that they need for the batches and responses so far.
-    pub(super) fn finish_checks(&mut self) -> Outcome {
+    pub(crate) fn finish_checks(&mut self) -> Outcome {
         self.run_for(2 * LOOK_EVERY_MS)?;
         self.wait("MIR-1", "the sources have every mirrored batch", |sites| {
             !sites.watch.is_behind
@@ -194,12 +205,12 @@ impl Sites<'_> {
         })
     }
 
-    /// Waits until the faults are over, and the site has three brokers that are in sync.
-    pub(super) fn recover(&mut self, site: Site) -> Outcome {
+    /// Waits until the faults are over, and the site's brokers are in sync.
+    pub(crate) fn recover(&mut self, site: Site) -> Outcome {
         self.wait("LIVE", &format!("{} has recovered", NAMES[site]), |sites| {
             let image = sites.image(site);
             sites.storm.is_none()
-                && image.brokers().filter(|broker| !broker.fenced).count() == 3
+                && image.brokers().filter(|broker| !broker.fenced).count() == sites.worlds[site].hosts.len()
                 && (image.topics().next().is_none() || sites.worlds[site].all_in_sync())
         })
     }
@@ -231,7 +242,7 @@ impl Sites<'_> {
     }
 
     /// Causes faults during the next `ms`, whatever the operator does meanwhile.
-    pub(super) fn storm(&mut self, ms: u64) {
+    pub(crate) fn storm(&mut self, ms: u64) {
         self.storm = Some((self.now_ms() + self.draw(0..300), self.now_ms() + ms));
     }
 
@@ -252,7 +263,10 @@ impl Sites<'_> {
         let pause = if self.draw(0..40) == 0 { 3_000..4_000 } else { 0..300 };
         self.storm = Some((now + self.draw(pause), until));
         let site = sites[self.worlds[A].dice.random_range(0..sites.len())];
-        if self.draw(0..5) == 0 {
+        if self.worlds[site].scenario.has(Feature::Bucket) && self.draw(0..6) == 0 {
+            self.worlds[site].trouble_bucket();
+        }
+        if self.worlds.len() > 1 && self.draw(0..5) == 0 {
             self.harm_link(site)
         } else {
             self.worlds[site].draw_fault().map(drop)

@@ -13,6 +13,7 @@ use wire::messages::ApiKey;
 
 use super::sites::{A, NAMES, Outcome, Sites, ensure};
 use crate::dialer::Site;
+use crate::features::Feature;
 use crate::invariants::CommittedLog;
 use crate::transactions::Place;
 
@@ -86,6 +87,10 @@ impl Written<'_> {
         batches.filter(move |batch| batch.header.next_offset() > offset)
     }
 
+    pub(crate) fn is_compacted(self) -> bool {
+        self.0.is_compacted(self.1)
+    }
+
     /// Whether `read_committed` gives the batch's records.
     pub(crate) fn is_visible(self, Batch { header, .. }: &Batch) -> bool {
         let own = self
@@ -104,7 +109,7 @@ impl Written<'_> {
 }
 
 impl Sites<'_> {
-    pub(super) fn written(&self, (site, id): Key) -> Written<'_> {
+    pub(crate) fn written(&self, (site, id): Key) -> Written<'_> {
         Written(self.worlds[site].invariants.committed(), id)
     }
 
@@ -163,6 +168,11 @@ impl Sites<'_> {
             start = Offset::ZERO;
         }
         for replica in self.replicas(site, place) {
+            if self.worlds[site].scenario.has(Feature::Bucket) {
+                // A local log starts after its tiered records. TIER-1 and TIER-3 judge both starts.
+                start = start.max(replica.first_offset.min(allowed));
+                continue;
+            }
             ensure(replica.log_start <= allowed, "MIR-9", || {
                 format!(
                     "site {}: only records below {allowed} may be deleted: {replica:?}",
@@ -175,6 +185,12 @@ impl Sites<'_> {
         self.give_up_if_passed(site, place);
         self.worlds[site].invariants.allow_deletion(id, allowed);
         self.worlds[site].invariants.allow_restart(id, of_source);
+        if place != Place::Table {
+            self.worlds[site]
+                .queue
+                .lock()
+                .on_deletion((place.index(), allowed), self.now_ms());
+        }
         Ok(())
     }
 
@@ -222,14 +238,14 @@ impl Sites<'_> {
             )
         };
         let is_compacted = |original: &Batch| {
-            place == Place::Table
+            written.is_compacted()
                 && place_of(original) == place_of(copy)
                 && kept.iter().all(|record| records_of(original).contains(record))
         };
         let original = written.batches(copy.header.base_offset).next();
         // The mirror aborts a transaction itself if the source has removed all its records.
         let is_abort = matches!(copy.end_transaction_marker(), Ok(Some(marker)) if !marker.committed);
-        if place == Place::Table && is_abort && original.as_ref() != Some(copy) {
+        if written.is_compacted() && is_abort && original.as_ref() != Some(copy) {
             let own = written
                 .batches(Offset::ZERO)
                 .filter(|it| it.header.producer_id == copy.header.producer_id);
@@ -260,7 +276,7 @@ impl Sites<'_> {
         let passed = written.batches(from.max(self.watch.start(source.0, source.1)));
         for batch in passed.take_while(|batch| batch.header.base_offset <= copy.header.base_offset) {
             for record in records_of(&batch).iter().filter(|record| !kept.contains(record)) {
-                let is_removed = place == Place::Table && (!written.is_visible(&batch) || written.is_replaced(record));
+                let is_removed = written.is_compacted() && (!written.is_visible(&batch) || written.is_replaced(record));
                 ensure(is_removed, "MIR-1", || {
                     format!("the mirror of {place:?} lacks {record:?}")
                 })?;

@@ -4,13 +4,15 @@ use std::sync::atomic::Ordering;
 
 use rand::Rng;
 use records::Record;
+use types::TopicIdPartition;
 
 use super::administrator::Administrator;
 use super::ledger::{Conduct, GroupSettings};
 use super::story::{Story, records_of};
 use super::{contents, counts, finished, holders, member, order, start_offset};
-use crate::clients::{TOPIC, Writer};
+use crate::clients::{Clients, TOPIC, Writer};
 use crate::faults::FaultPlan;
+use crate::features::Feature;
 use crate::invariants::Violation;
 use crate::transactions::{Router, TABLE, run_application};
 use crate::view::{SHARE_STATE_TOPIC, event_partitions, partitions_of};
@@ -113,35 +115,63 @@ pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
     world.bursts(&WRITES, |world| world.queue.lock().confirmed())
 }
 
+async fn create_letters(clients: &Clients, seed: u64) {
+    let configs = [("errors.deadletterqueue.group.enable", "true".to_owned())];
+    clients.create_topic(seed, LETTERS, 1, &configs, None).await;
+}
+
 impl World {
+    fn draw_group_settings(&mut self) {
+        let (is_ordered, dice) = (self.scenario.has(Feature::Order), &mut self.dice);
+        self.queue.lock().settings = GroupSettings {
+            read_committed: dice.random_ratio(2, 3),
+            has_letters: dice.random_ratio(3, 4),
+            starts_at_latest: dice.random_ratio(1, 4),
+            has_retry_delay: dice.random_ratio(1, 4),
+            is_ordered,
+            has_prompt_members: is_ordered && dice.random_bool(0.5),
+            lock_ms: if is_ordered && dice.random_ratio(2, 3) {
+                LONG_LOCK_MS
+            } else {
+                LOCK_MS
+            },
+        };
+    }
+
+    /// The task that prepares the group for the topic of another workload. The group must get all its records.
+    pub(crate) fn found_share_group(&mut self) -> impl Future<Output = ()> + Send + use<> {
+        self.draw_group_settings();
+        self.queue.lock().settings.starts_at_latest = false;
+        let (clients, seed, administrator) = (self.clients.clone(), self.seed(), self.queue_administrator());
+        async move {
+            create_letters(&clients, seed).await;
+            administrator.configure().await;
+        }
+    }
+
+    /// Starts the members, and the client that describes their offsets.
+    pub(crate) fn start_members(&mut self, count: usize) {
+        for _ in 0..count {
+            let seed = self.seed();
+            self.spawn(member::run(self.clients.clone(), self.queue.clone(), seed));
+        }
+        let administrator = self.queue_administrator();
+        self.spawn(administrator.describe());
+    }
+
     pub(super) fn queue_administrator(&mut self) -> Administrator {
         Administrator::new(self.clients.clone(), self.queue.clone(), self.seed())
     }
 }
 
 fn start_clients(world: &mut World) -> Result<(), Violation> {
-    let is_ordered = world.scenario.workload == Workload::Ordered;
-    let dice = &mut world.dice;
-    let has_transactions = dice.random_bool(0.5);
-    world.queue.lock().settings = GroupSettings {
-        read_committed: dice.random_ratio(2, 3),
-        has_letters: dice.random_ratio(3, 4),
-        starts_at_latest: dice.random_ratio(1, 4),
-        has_retry_delay: dice.random_ratio(1, 4),
-        is_ordered,
-        has_prompt_members: is_ordered && dice.random_bool(0.5),
-        lock_ms: if is_ordered && dice.random_ratio(2, 3) {
-            LONG_LOCK_MS
-        } else {
-            LOCK_MS
-        },
-    };
+    let has_transactions = world.dice.random_bool(0.5);
+    world.draw_group_settings();
     let (clients, seed, partitions) = (world.clients.clone(), world.seed(), world.scenario.partitions);
     let administrator = world.queue_administrator();
     world.perform("creating the topics", async move {
-        let accepts_letters = [("errors.deadletterqueue.group.enable", "true".to_owned())];
         clients.create_topic(seed, TOPIC, partitions, &[], None).await;
-        clients.create_topic(seed, LETTERS, 1, &accepts_letters, None).await;
+        create_letters(&clients, seed).await;
         if has_transactions {
             let compacted = [("cleanup.policy", "compact".to_owned())];
             clients.create_topic(seed, TABLE, 1, &compacted, None).await;
@@ -163,12 +193,7 @@ fn start_clients(world: &mut World) -> Result<(), Violation> {
         let router = Router::new(world.clients.clone(), world.seed());
         world.spawn(run_application(router, "writer"));
     }
-    for _ in 0..MEMBERS {
-        let seed = world.seed();
-        world.spawn(member::run(world.clients.clone(), world.queue.clone(), seed));
-    }
-    let administrator = world.queue_administrator();
-    world.spawn(administrator.describe());
+    world.start_members(MEMBERS);
     // In some runs the faults hit the first use of the group.
     if world.dice.random_ratio(1, 4) {
         return Ok(());
@@ -188,21 +213,9 @@ fn drain(world: &mut World) -> Result<(), Violation> {
     world.wait("the clients did not stop", |world| world.writing() == 0)?;
     world.queue.lock().conduct = Conduct::Draining;
     let since_ms = world.now_ms;
-    let is_drained = |world: &World| {
-        let queue = world.queue.lock();
-        queue.ends.iter().all(|(partition, end)| {
-            let described = queue.last_described(*partition);
-            described.is_some_and(|it| it.exchange.sent_ms > since_ms && (it.position.1, it.lag) == (*end, 0))
-        })
-    };
+    let is_drained = |world: &World| world.queue.lock().is_drained(since_ms);
     if !world.run_until(run::SETTLE_MS, |world| is_drained(world) && world.is_settled())? {
-        let queue = world.queue.lock();
-        let described: Vec<_> = queue.ends.keys().map(|it| queue.last_described(*it)).collect();
-        let why = format!(
-            "the queue did not drain to {:?}: {described:?}, {:?}",
-            queue.ends, queue.settings
-        );
-        return Err(Violation::new("LIVE", why));
+        return Err(world.queue.lock().stuck());
     }
     world.look()?;
     world.wait("a replica stays unreadable", |world| {
@@ -210,21 +223,25 @@ fn drain(world: &mut World) -> Result<(), Violation> {
     })
 }
 
-fn judge(world: &World) -> Result<(), Violation> {
+pub(crate) fn judge(world: &World) -> Result<(), Violation> {
     let Some(image) = world.invariants.newest() else {
         return Ok(());
     };
-    let (queue, epochs, committed) = (
+    let (queue, mut epochs, committed) = (
         world.queue.lock(),
         world.clients.epochs.lock(),
         world.invariants.committed(),
     );
     let letters = partitions_of(image, LETTERS)
         .into_iter()
-        .flat_map(|id| committed.bytes(id));
+        .flat_map(|id| committed.bytes_from(id, queue.letters_start));
     let letters: Vec<Record> = letters.flat_map(records_of).collect();
     for id in event_partitions(image) {
-        let story = Story::new(&queue, &epochs, committed, id, &letters)?;
+        let former = image.predecessors(id.topic_id);
+        for &topic_id in former {
+            epochs.inherit(id, TopicIdPartition { topic_id, ..id });
+        }
+        let story = Story::new(&queue, &epochs, committed, id, former, &letters)?;
         if queue.settings.is_ordered {
             order::check(&story, &|kind| world.clients.count_fault(kind))?;
         }

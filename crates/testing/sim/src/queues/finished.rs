@@ -16,8 +16,6 @@ use crate::invariants::Violation;
 pub(super) const NEVER: u64 = u64::MAX;
 /// The stored states ACKNOWLEDGED and ARCHIVED.
 pub(super) const FINAL_STATES: [i8; 2] = [2, 4];
-/// A leader acquires whole batches, so a window may end this many records late.
-const BATCH_RECORDS_MAX: usize = 3;
 
 /// The earliest times at which a leader had a reason to finish a record.
 #[derive(Debug, Clone, Copy)]
@@ -78,7 +76,10 @@ fn check_finished(story: &Story<'_>, tale: &Tale<'_>, reasons: Reasons, stored: 
 
 fn check_window(story: &Story<'_>, reasons: &[Reasons], era: Era) -> Result<(), Violation> {
     let mut passed_ms = 0;
-    for (left, tale) in reasons.iter().zip(story.tales.iter().skip(WINDOW + BATCH_RECORDS_MAX)) {
+    for (left, tale) in reasons
+        .iter()
+        .zip(story.tales.iter().skip(WINDOW + story.batch_records_max))
+    {
         passed_ms = left.first_ms().max(passed_ms);
         let mut exchanges = tale.deliveries.iter().map(|it| it.exchange);
         let is_full = |at_ms: u64| {
@@ -109,7 +110,12 @@ fn reasons(story: &Story<'_>, tale: &Tale<'_>, era: Era) -> Reasons {
 /// The offset at which the group began. A leader that resolves `latest` must not skip what another has delivered.
 fn first_start_offset(story: &Story<'_>) -> Offset {
     if !story.queue.settings.starts_at_latest {
-        return Offset::ZERO;
+        return story
+            .queue
+            .moved_at
+            .get(&story.id.partition.0)
+            .copied()
+            .unwrap_or_default();
     }
     let stored = story.stored.iter().map(|(_, it)| it.start_offset).find(|it| it.0 >= 0);
     let is_first = |it: &&super::ledger::Delivery| story.era(it.exchange) == Some(Era::First);

@@ -6,10 +6,14 @@ use std::sync::Arc;
 use coordinator::share_state::StateBatch;
 use parking_lot::Mutex;
 use records::Record;
-use types::{LeaderEpoch, Offset};
+use types::{LeaderEpoch, Offset, TopicId};
 
 use crate::epochs::Exchange;
 use crate::fabric::NodeId;
+use crate::invariants::Violation;
+
+/// A healthy cluster stores the end of a lock within this time.
+const WRITE_MS: u64 = 200;
 
 /// The number of a member. A member that starts again gets a new one.
 pub(super) type MemberNumber = usize;
@@ -70,6 +74,7 @@ pub(super) struct BlindFetch {
 /// A committed record of `__share_group_state`.
 #[derive(Debug, Clone)]
 pub(super) struct Stored {
+    pub(super) topic_id: TopicId,
     pub(super) partition: i32,
     /// Only a snapshot has a state epoch.
     pub(super) state_epoch: Option<i32>,
@@ -124,7 +129,7 @@ impl GroupSettings {
 
 /// What the members do.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Conduct {
+pub(crate) enum Conduct {
     /// They use every kind of acknowledgement, are late, crash and vanish.
     #[default]
     Unruly,
@@ -138,7 +143,7 @@ pub(super) enum Conduct {
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     pub(super) settings: GroupSettings,
-    pub(super) conduct: Conduct,
+    pub(crate) conduct: Conduct,
     /// The number of members that have started.
     pub(super) members: usize,
     /// For each share session, when the last request was sent that the broker accepted in it.
@@ -162,19 +167,71 @@ pub(crate) struct Queue {
     pub(super) letters_end: Offset,
     /// The end of the committed records in each partition.
     pub(super) ends: BTreeMap<i32, Offset>,
+    /// The start offsets that the group had in the cluster from which it has moved.
+    pub(super) moved_at: BTreeMap<i32, Offset>,
+    /// The dead letters below this offset are from that cluster.
+    pub(super) letters_start: Offset,
 }
 
 /// The history, shared by the clients and the simulator.
 pub(crate) type SharedQueue = Arc<Mutex<Queue>>;
 
 impl Queue {
+    /// Notes that the records below a position may be deleted from now on.
+    pub(crate) fn on_deletion(&mut self, position: Position, now_ms: u64) {
+        if position.1 > Offset::ZERO && self.deletions.iter().all(|(known, _)| *known != position) {
+            self.deletions.push((position, now_ms));
+        }
+    }
+
+    /// The group moves to a mirror, where it must get all records from its start offsets on (MIR-5).
+    pub(crate) fn move_to(&self, mirror: &mut Self) {
+        (mirror.settings, mirror.letters_start) = (self.settings, mirror.letters_end);
+        for stored in &self.stored {
+            let start = mirror.moved_at.entry(stored.partition).or_default();
+            *start = stored.start_offset.max(*start);
+        }
+        // Until now, each state was an alteration by the mirror.
+        let last = BTreeMap::from_iter(mirror.stored.drain(..).map(|it| (it.partition, it)));
+        mirror.stored.extend(last.into_values());
+    }
+
+    /// Whether descriptions from after `since_ms` have shown all start offsets at the ends of their partitions.
+    pub(crate) fn is_drained(&self, since_ms: u64) -> bool {
+        self.ends.iter().all(|(partition, end)| {
+            let described = self.last_described(*partition);
+            described.is_some_and(|it| it.exchange.sent_ms > since_ms && (it.position.1, it.lag) == (*end, 0))
+        })
+    }
+
+    /// Whether all locks have run out, and no straggler is left. The state then changes no more without new members.
+    pub(crate) fn is_quiet(&self, now_ms: u64) -> bool {
+        let renewals = self
+            .acks
+            .iter()
+            .filter(|it| it.ack_type == AckType::Renew)
+            .map(|it| it.exchange.sent_ms);
+        let mut locks = self.deliveries.iter().map(|it| it.exchange.ended_ms).chain(renewals);
+        locks.all(|locked_ms| locked_ms + self.settings.lock_ms + WRITE_MS < now_ms)
+    }
+
+    /// The violation of a queue that doesn't drain.
+    pub(crate) fn stuck(&self) -> Violation {
+        let described: Vec<_> = self.ends.keys().map(|it| self.last_described(*it)).collect();
+        let why = format!(
+            "the queue did not drain to {:?}: {described:?}, {:?}",
+            self.ends, self.settings
+        );
+        Violation::new("LIVE", why)
+    }
+
     /// The number of deliveries.
     pub(crate) fn delivered(&self) -> usize {
         self.deliveries.len()
     }
 
     /// The number of confirmed acknowledgements.
-    pub(super) fn confirmed(&self) -> usize {
+    pub(crate) fn confirmed(&self) -> usize {
         self.acks.iter().filter(|ack| ack.outcome == Outcome::Confirmed).count()
     }
 

@@ -28,5 +28,5 @@ mod story;
 mod tests;
 mod watch;
 
-pub(crate) use course::{LETTERS, chaos, live, settings};
-pub(crate) use ledger::SharedQueue;
+pub(crate) use course::{LETTERS, chaos, judge, live, settings};
+pub(crate) use ledger::{Conduct, SharedQueue};

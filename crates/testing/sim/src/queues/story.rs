@@ -5,11 +5,13 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use records::{Record, Tail, batches};
-use types::{LeaderEpoch, Offset, TopicIdPartition};
+use types::{LeaderEpoch, Offset, TopicId, TopicIdPartition};
 
 use super::ledger::{Ack, Alteration, Delivery, Outcome, Queue, Stored};
+use crate::clock::wall_time;
 use crate::epochs::{Epochs, Exchange};
 use crate::invariants::{CommittedLog, Violation};
+use crate::mirror::Written;
 
 /// The time before or after the administrator has altered the offsets. All records start afresh in the second era.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +25,7 @@ pub(super) enum Era {
 pub(super) enum Content {
     /// A record of a producer, with its value.
     Record(String),
-    /// A transaction marker.
+    /// A transaction marker, or an offset that a mirror's source no longer had.
     Marker,
     /// A record of a transaction that wasn't committed, while the group has `read_committed`.
     Hidden,
@@ -53,6 +55,10 @@ pub(super) struct Story<'a> {
     pub(super) stored: Vec<(Era, &'a Stored)>,
     /// The first update after the last alteration. It proves that the leader has loaded the altered state.
     taken_up: Option<&'a Stored>,
+    /// A leader acquires whole batches, so a window may end this many records late.
+    pub(super) batch_records_max: usize,
+    /// The time from which compaction may remove a record.
+    removable_ms: BTreeMap<Offset, u64>,
 }
 
 impl<'a> Story<'a> {
@@ -61,6 +67,7 @@ impl<'a> Story<'a> {
         epochs: &'a Epochs,
         committed: &CommittedLog,
         id: TopicIdPartition,
+        predecessors: &[TopicId],
         letters: &[Record],
     ) -> Result<Self, Violation> {
         let records = committed.bytes(id).flat_map(records_of);
@@ -81,6 +88,8 @@ impl<'a> Story<'a> {
             tales: tales.collect(),
             stored: Vec::new(),
             taken_up: None,
+            batch_records_max: committed.bytes(id).map(|it| records_of(it).len()).max().unwrap_or(0),
+            removable_ms: removable_ms(Written(committed, id)),
         };
         let partition = id.partition.0;
         for delivery in queue.deliveries.iter().filter(|it| it.position.0 == partition) {
@@ -96,7 +105,7 @@ impl<'a> Story<'a> {
                 story.tale_mut(Offset(offset))?.letters.push(letter.clone());
             }
         }
-        story.sort_into_eras();
+        story.sort_into_eras(&[&[id.topic_id], predecessors].concat());
         Ok(story)
     }
 
@@ -106,7 +115,8 @@ impl<'a> Story<'a> {
         tale.ok_or_else(|| Violation::new("VIS", format!("the group got {offset} of {id}, which isn't committed")))
     }
 
-    fn sort_into_eras(&mut self) {
+    /// `lineage` has the topic's ids, the latest first. A predecessor's state counts until a successor has inherited it.
+    fn sort_into_eras(&mut self, mut lineage: &[TopicId]) {
         let (mut era, mut state_epoch) = (Era::First, None);
         for stored in self
             .queue
@@ -114,6 +124,10 @@ impl<'a> Story<'a> {
             .iter()
             .filter(|it| it.partition == self.id.partition.0)
         {
+            let Some(age) = lineage.iter().position(|id| *id == stored.topic_id) else {
+                continue;
+            };
+            lineage = &lineage[..=age];
             if stored.state_epoch.is_none() {
                 self.taken_up = self.taken_up.or(Some(stored).filter(|_| era == Era::Altered));
             } else if stored.state_epoch > state_epoch
@@ -203,11 +217,12 @@ impl<'a> Story<'a> {
         acks.filter(move |ack| ack.outcome != Outcome::Refused && !self.is_void(tale, ack))
     }
 
-    /// When the administrator first asked to delete the record at this offset.
+    /// When the administrator first asked to delete the record at this offset, or compaction could first remove it.
     pub(super) fn deleted_ms(&self, offset: Offset) -> Option<u64> {
         let mut deletions = self.queue.deletions.iter();
         let first = deletions.find(|((partition, below), _)| *partition == self.id.partition.0 && offset < *below);
-        first.map(|(_, sent_ms)| *sent_ms)
+        let times = first.map(|(_, sent_ms)| sent_ms).into_iter();
+        times.chain(self.removable_ms.get(&offset)).min().copied()
     }
 
     /// Describes a violation, with all that is known about the record.
@@ -250,10 +265,12 @@ fn header(letter: &Record, key: &str) -> Option<i64> {
 /// What the committed log has at each offset.
 fn contents(committed: &CommittedLog, id: TopicIdPartition, read_committed: bool) -> Vec<Content> {
     let mut contents = Vec::new();
+    let index = |offset: Offset| usize::try_from(offset.0).unwrap_or(0);
     // The records of each producer's open transaction, which are hidden until it is committed.
     let mut open: BTreeMap<_, Vec<(usize, Content)>> = BTreeMap::new();
     for batch in committed.bytes(id).flat_map(|it| batches(it, Tail::Whole)).flatten() {
         let producer = batch.header.producer_id;
+        contents.resize(index(batch.header.base_offset), Content::Marker);
         if let Ok(Some(marker)) = batch.end_transaction_marker() {
             for (at, content) in open.remove(&producer).filter(|_| marker.committed).unwrap_or_default() {
                 contents[at] = content;
@@ -261,7 +278,8 @@ fn contents(committed: &CommittedLog, id: TopicIdPartition, read_committed: bool
             contents.push(Content::Marker);
             continue;
         }
-        for (_, value) in crate::clients::values_of(&batch.bytes) {
+        for (offset, value) in crate::clients::values_of(&batch.bytes) {
+            contents.resize(index(offset), Content::Marker);
             if read_committed && batch.header.is_transactional() {
                 open.entry(producer)
                     .or_default()
@@ -273,4 +291,22 @@ fn contents(committed: &CommittedLog, id: TopicIdPartition, read_committed: bool
         }
     }
     contents
+}
+
+/// For each record that compaction may remove, when it was sent if it is aborted, or else when its replacement was.
+fn removable_ms(written: Written<'_>) -> BTreeMap<Offset, u64> {
+    let (mut times, mut last_of_keys) = (BTreeMap::new(), BTreeMap::new());
+    for batch in written.batches(Offset::ZERO).filter(|_| written.is_compacted()) {
+        let is_visible = written.is_visible(&batch);
+        for record in records_of(&batch.bytes) {
+            let sent_ms = record.timestamp.0.abs_diff(wall_time(0).0);
+            let removable = if is_visible {
+                last_of_keys.insert(record.key, record.offset)
+            } else {
+                Some(record.offset)
+            };
+            times.extend(removable.map(|offset| (offset, sent_ms)));
+        }
+    }
+    times
 }

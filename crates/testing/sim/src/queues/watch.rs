@@ -6,6 +6,7 @@ use types::Offset;
 
 use super::course::LETTERS;
 use super::ledger::{Queue, Stored};
+use crate::features::Feature;
 use crate::view::{NodeView, SHARE_STATE_TOPIC, event_partitions, partitions_of};
 use crate::world::World;
 
@@ -39,6 +40,8 @@ impl World {
             .insert(committed_at_most(SHARE_STATE_TOPIC, before), self.now_ms);
         for id in partitions_of(&image, SHARE_STATE_TOPIC) {
             let committed = self.invariants.committed();
+            // A restore gives up the snapshots after its point.
+            queue.stored_end = queue.stored_end.min(committed.end(id));
             let batches = committed
                 .bytes_from(id, queue.stored_end)
                 .flat_map(|it| batches(it, Tail::Whole));
@@ -47,6 +50,8 @@ impl World {
                 queue.stored_end = record.offset.next();
                 match decode(&record, self.now_ms, queue) {
                     Some(stored) => queue.stored.push(stored),
+                    // The state of a deleted topic ends with a tombstone.
+                    None if record.value.is_none() && self.scenario.has(Feature::Undo) => {}
                     None => self.history.odd("FAULT", format!("{SHARE_STATE_TOPIC} has {record:?}")),
                 }
             }
@@ -56,7 +61,7 @@ impl World {
     }
 }
 
-/// Decodes a snapshot or an update. The group is never deleted, so there are no tombstones.
+/// Decodes a snapshot or an update.
 fn decode(record: &Record, seen_ms: u64, queue: &Queue) -> Option<Stored> {
     let value = record.value.as_deref()?;
     let (key, state_epoch, leader_epoch, start_offset, batches) =
@@ -79,6 +84,7 @@ fn decode(record: &Record, seen_ms: u64, queue: &Queue) -> Option<Stored> {
         };
     let uncommitted = queue.state_ends.range(..=record.offset).next_back();
     Some(Stored {
+        topic_id: key.partition.topic_id,
         partition: key.partition.partition.0,
         state_epoch,
         leader_epoch,

@@ -10,15 +10,22 @@ use crate::invariants::Violation;
 
 pub(crate) type SharedLedger = Arc<Mutex<Ledger>>;
 
+/// After a possible loss of schemas, the registry skips at least this many ids.
+const SKIPPED_IDS: i32 = 10_000;
+
 /// What the users do.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(crate) enum Phase {
     #[default]
     Everything,
     /// They delete the highest id, and take no new one.
     Forgetting,
     /// They look up every registration that must still exist.
     Audit,
+    /// They register one schema for the values of the producers' topics.
+    Topics,
+    /// They do nothing, because the clients use another cluster.
+    Idle,
 }
 
 /// A registration that was answered.
@@ -34,13 +41,15 @@ pub(crate) struct Ledger {
     pub(super) phase: Phase,
     /// The processes that have users, by node and life.
     pub(super) attended: BTreeSet<(NodeId, u64)>,
-    pub(super) audited: BTreeSet<NodeId>,
+    pub(crate) audited: BTreeSet<NodeId>,
     /// The registrations that no user has begun to delete, in the order of their answers.
     pub(super) kept: Vec<Registration>,
     /// The registrations without a confirmed hard delete.
     pub(super) undeleted: BTreeSet<Registration>,
     pub(super) registrations: usize,
     pub(super) lookups: usize,
+    /// The result of [`Phase::Topics`].
+    pub(crate) id_of_topics: Option<i32>,
     /// Counts for the run's report.
     pub(super) events: BTreeMap<&'static str, u64>,
     pub(super) violation: Option<Violation>,
@@ -49,6 +58,17 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
+    pub(crate) fn begin(&mut self, phase: Phase) {
+        self.phase = phase;
+        self.audited.clear();
+    }
+
+    /// The users move to another cluster, which must give the same answers.
+    pub(crate) fn move_to(&mut self, other: &mut Self) {
+        std::mem::swap(self, other);
+        std::mem::swap(&mut self.attended, &mut other.attended);
+    }
+
     pub(super) fn new_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
@@ -56,6 +76,19 @@ impl Ledger {
 
     pub(super) fn highest_id(&self) -> i32 {
         self.schemas_by_id.keys().next_back().copied().unwrap_or(0)
+    }
+
+    /// Whether the id is among those that the registry has skipped after a restore (SCH-1).
+    pub(super) fn is_skipped(&self, id: i32) -> bool {
+        let below = self
+            .schemas_by_id
+            .range(..=id)
+            .next_back()
+            .map_or(0, |(below, _)| *below);
+        self.schemas_by_id
+            .range(id..)
+            .next()
+            .is_some_and(|(above, _)| above - below >= SKIPPED_IDS)
     }
 
     /// A registration that may still have the highest id.

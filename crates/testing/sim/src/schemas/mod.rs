@@ -11,4 +11,4 @@ mod tests;
 mod user;
 
 pub(crate) use course::{SETTINGS, chaos, live};
-pub(crate) use ledger::SharedLedger;
+pub(crate) use ledger::{Phase, SharedLedger};

@@ -13,7 +13,12 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::ledger::{Phase, Registration, SharedLedger};
+use crate::clients::TOPIC;
 use crate::fabric::NodeId;
+use crate::transactions::TABLE;
+
+/// The number of the topics' schema. No run registers so many others.
+const OF_TOPICS: u64 = 1_000_000;
 
 /// The ways to find a registration.
 #[derive(Debug, Clone, Copy)]
@@ -41,6 +46,8 @@ impl User {
             sleep(Duration::from_millis(self.dice.random_range(1..200))).await;
             let phase = self.ledger.lock().phase;
             let _ = match (phase, writes, self.dice.random_range(0..10)) {
+                (Phase::Idle, ..) => None,
+                (Phase::Topics, true, _) => self.register_for_topics().await,
                 (Phase::Everything, true, 0..6) => self.register().await,
                 (Phase::Everything, true, 6..9) => self.delete_recent().await,
                 (Phase::Everything, true, _) => self.import_used_id().await,
@@ -71,6 +78,21 @@ impl User {
         };
         self.ledger.lock().on_registered(self.node, registration);
         self.look_up(registration).await
+    }
+
+    async fn register_for_topics(&self) -> Option<()> {
+        let mut id = None;
+        for topic in [TOPIC, TABLE] {
+            let (target, body) = (
+                format!("/subjects/{topic}-value/versions"),
+                json!({ "schema": text(OF_TOPICS) }),
+            );
+            id = id_in(&self.call("POST", target, body, &[]).await?);
+        }
+        let mut ledger = self.ledger.lock();
+        ledger.on_named(self.node, id?, OF_TOPICS);
+        ledger.id_of_topics = id;
+        Some(())
     }
 
     fn recent(&mut self) -> Option<Registration> {
@@ -114,9 +136,12 @@ impl User {
         self.call("PUT", "/config".to_owned(), body, &[]).await.map(drop)
     }
 
-    /// Ids are given in order, so each one up to the highest has named a schema.
+    /// Ids are given in order, so each one up to the highest has named a schema, unless it was skipped.
     async fn import_used_id(&mut self) -> Option<()> {
         let id = self.dice.random_range(1..=self.ledger.lock().highest()?.id);
+        if self.ledger.lock().is_skipped(id) {
+            return None;
+        }
         let schema = self.ledger.lock().new_number();
         let (mode, body) = (json!({ "mode": "IMPORT" }), json!({ "schema": text(schema), "id": id }));
         self.call("PUT", "/mode/imported?force=true".to_owned(), mode, &[])

@@ -8,9 +8,10 @@ use metadata::PartitionRegistration;
 use parking_lot::Mutex;
 use rand::Rng;
 use records::Batch;
+use tier::proto::Point;
 use types::{Offset, PartitionIndex, TopicIdPartition};
 
-use super::plan::Plan;
+use super::plan::{Plan, Retention};
 use super::probes::Answers;
 use super::store::{MemoryBucket, Store};
 use super::watch::Seen;
@@ -55,6 +56,22 @@ impl Tiering {
             given_up: Vec::new(),
             restore: None,
         }
+    }
+
+    /// Prepares for the clients of another workload, which write to `journal`.
+    pub(crate) fn serve(&mut self, journal: Arc<Mutex<Journal>>, is_tiered: bool) {
+        self.journal = journal;
+        self.plan = Plan {
+            copies: true,
+            is_tiered,
+            retention: Retention::Endless,
+            has_transactions: true,
+        };
+    }
+
+    /// The newest complete point.
+    pub(crate) fn newest_point(&self) -> Option<&Point> {
+        self.seen.newest_point.as_ref().map(|(_, point)| point)
     }
 
     pub(crate) fn settings(&self) -> String {

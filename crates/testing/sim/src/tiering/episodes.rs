@@ -46,7 +46,7 @@ impl World {
             .extend(nodes.map(|node| (*node, (trouble, until))));
     }
 
-    pub(super) fn any_node(&mut self) -> NodeId {
+    pub(crate) fn any_node(&mut self) -> NodeId {
         self.dice.random_range(1..=self.scenario.nodes)
     }
 

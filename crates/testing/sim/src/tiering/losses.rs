@@ -164,7 +164,7 @@ impl World {
         self.wait_for_writes("LIVE")?;
         let mut actor = self.actor();
         let found = self.perform("OffsetFetch", async move { actor.committed(GROUP, Place::Input).await })?;
-        let due = self.group_offset_in(&point);
+        let due = self.group_offset_in(&point, Place::Input);
         ensure(found == due, "POINT-1", || {
             format!("the restored group is at {found:?} instead of {due:?}")
         })?;
@@ -174,7 +174,7 @@ impl World {
     }
 
     /// Returns the point to which the cluster must return.
-    fn wipe_all(&mut self) -> Outcome<Point> {
+    pub(crate) fn wipe_all(&mut self) -> Outcome<Point> {
         self.look()?;
         self.count_event("loss of all disks");
         self.tiering.readers = Crew::default();

@@ -47,7 +47,7 @@ impl World {
                 && self.tiering.seen.versions.insert(id, mark.version) != Some(mark.version)
             {
                 tracing::debug!(now = self.now_ms, topic, ?mark, "new mark");
-                self.check_mark(id, &mark, topic == TOPIC)?;
+                self.check_mark(id, &mark, topic == TOPIC && !self.compacted.contains(&topic))?;
             }
         }
         Ok(())

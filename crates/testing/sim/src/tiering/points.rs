@@ -10,6 +10,7 @@ use records::{Batch, Record};
 use tier::proto::Point;
 use types::{Offset, ProducerId, TopicIdPartition};
 
+use crate::features::Feature;
 use crate::mirror::{Outcome, Written, ensure, records_of};
 use crate::transactions::Place;
 use crate::view::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -44,6 +45,16 @@ impl World {
         *self.faults.entry("restore point").or_default() += 1;
         self.check_objects_of(&point)?;
         for (id, ends) in &self.tiering.seen.ends {
+            if point.partition(*id).is_none()
+                && self
+                    .invariants
+                    .newest()
+                    .is_some_and(|image| image.partition(*id).is_none())
+                && self.scenario.has(Feature::Undo)
+            {
+                // A point has no deleted topic.
+                continue;
+            }
             let due = ends
                 .iter()
                 .rfind(|(_, time)| time.0 < point.time_ms)
@@ -54,10 +65,12 @@ impl World {
         }
         // After an unclean election, a group may be ahead in the cluster itself.
         if self.tiering.plan.has_transactions && self.invariants.committed().saw_everything() {
-            let (offset, end) = (self.group_offset_in(&point), end_in(&point, self.id_of(Place::Input)));
-            ensure(offset <= Some(end), "POINT-1", || {
-                format!("{name} has the group at {offset:?}, and ends at {end}")
-            })?;
+            for place in self.places_in(&point) {
+                let (offset, end) = (self.group_offset_in(&point, place), end_in(&point, self.id_of(place)));
+                ensure(offset <= Some(end), "POINT-1", || {
+                    format!("{name} has the group at {offset:?} of {place:?}, and ends at {end}")
+                })?;
+            }
             self.check_decisions(&name, &point)?;
         }
         let newest = &mut self.tiering.seen.newest_point;
@@ -66,6 +79,13 @@ impl World {
             *newest = Some((name, point));
         }
         Ok(())
+    }
+
+    /// The partitions whose topic wasn't deleted at the point's time.
+    fn places_in(&self, point: &Point) -> impl Iterator<Item = Place> {
+        Place::ALL
+            .into_iter()
+            .filter(|place| !self.scenario.has(Feature::Undo) || point.partition(self.id_of(*place)).is_some())
     }
 
     /// The records that the point has of a coordinator's topic.
@@ -81,12 +101,13 @@ impl World {
             .collect()
     }
 
-    pub(super) fn group_offset_in(&self, point: &Point) -> Option<Offset> {
+    pub(super) fn group_offset_in(&self, point: &Point, place: Place) -> Option<Offset> {
         self.records_in(point, OFFSETS_TOPIC)
             .into_iter()
             .rev()
             .find_map(|record| {
-                let is_commit = matches!(RecordKey::decode(&record.key?), Ok(RecordKey::OffsetCommit { .. }));
+                let is_commit = matches!(RecordKey::decode(&record.key?), Ok(RecordKey::OffsetCommit { topic, partition, .. })
+                    if topic.as_str() == place.topic() && partition.0 == place.index());
                 Some(
                     CommittedOffset::decode(&record.value.filter(|_| is_commit)?)
                         .ok()?
@@ -113,14 +134,25 @@ impl World {
                 )
             })
             .collect();
-        for place in Place::ALL {
+        for place in self.places_in(point) {
             let (end, mut open) = (end_in(point, self.id_of(place)), BTreeMap::new());
+            // A transaction from before an undelete is ended by its stored outcome, with a marker of its own epoch.
+            let undeleted = self.registration_of(place).map(|it| it.undelete_epoch);
+            let (mut revived, is_before) = (BTreeSet::new(), |epoch| undeleted.is_none_or(|first| epoch < first));
             for batch in self
                 .written(place)
                 .batches(Offset::ZERO)
                 .filter(|it| it.header.is_transactional())
             {
                 let (header, state) = (batch.header, states.get(&transaction_of(&batch)));
+                if self.scenario.has(Feature::Undo) && is_before(header.leader_epoch) {
+                    revived.insert((header.producer_id, header.producer_epoch));
+                    continue;
+                }
+                if header.is_control() && revived.contains(&(header.producer_id, header.producer_epoch)) {
+                    open.remove(&header.producer_id);
+                    continue;
+                }
                 let is_committed = matches!(state, Some(PrepareCommit | CompleteCommit));
                 let fits = match batch.end_transaction_marker().ok().flatten() {
                     marker if header.base_offset >= end => marker.is_some() || !is_committed,

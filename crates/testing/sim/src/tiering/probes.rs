@@ -14,7 +14,7 @@ use wire::messages::{FetchRequest, ListOffsetsRequest, OffsetForLeaderEpochReque
 
 use crate::clients::{Client, TOPIC};
 use crate::fabric::NodeId;
-use crate::mirror::{Outcome, ensure};
+use crate::mirror::{Outcome, ensure, records_of};
 use crate::transactions::Place;
 use crate::world::World;
 
@@ -86,8 +86,13 @@ impl World {
                     ErrorCode::OffsetOutOfRange | ErrorCode::CorruptMessage | ErrorCode::UnknownServerError
                 ),
                 Answer::FirstOfTime(found) => {
-                    let first = kept.find(|header| is_late(header) && !header.is_control());
-                    first.is_some_and(|first| (Offset::ZERO..=first.base_offset.max(start)).contains(&found))
+                    let batches = written
+                        .batches(start)
+                        .filter(|it| is_late(&it.header) && !it.header.is_control());
+                    let first = batches
+                        .flat_map(|it| records_of(&it))
+                        .find(|it| it.offset >= start && it.timestamp >= probe.batch.max_timestamp);
+                    first.is_some_and(|first| (Offset::ZERO..=first.offset).contains(&found))
                         && written
                             .batches(found)
                             .next()

@@ -10,9 +10,12 @@ use super::plan::{RETENTION_BYTES, RETENTION_MS, Retention};
 use crate::clients::TOPIC;
 use crate::clock::SKEW_MS;
 use crate::mirror::{Outcome, Response, ensure};
+use crate::queues::LETTERS;
 use crate::transactions::{Place, TABLE};
-use crate::view::{NodeView, OFFSETS_TOPIC, ReplicaView, TRANSACTIONS_TOPIC, partitions_of};
-use crate::world::World;
+use crate::view::{
+    NodeView, OFFSETS_TOPIC, ReplicaView, SCHEMAS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, partitions_of,
+};
+use crate::world::{Workload, World};
 
 /// Size retention also counts uncommitted batches. The producers can't have more bytes in flight.
 const UNCOMMITTED_BYTES: usize = 900;
@@ -70,7 +73,11 @@ impl World {
             self.send_probe();
         }
         self.judge_probes()?;
-        self.judge_journal()
+        // With other features, `Sites` judges the responses.
+        if self.scenario.workload == Workload::Bucket {
+            self.judge_journal()?;
+        }
+        Ok(())
     }
 
     pub(super) fn deletable(&self, id: TopicIdPartition) -> Offset {
@@ -80,9 +87,21 @@ impl World {
     fn note_ends(&mut self) {
         let Some(image) = self.invariants.newest() else { return };
         let (now, tiering) = (self.latest_wall_time(), &mut self.tiering);
-        for topic in [TOPIC, TABLE, OFFSETS_TOPIC, TRANSACTIONS_TOPIC] {
+        for topic in [
+            TOPIC,
+            TABLE,
+            OFFSETS_TOPIC,
+            TRANSACTIONS_TOPIC,
+            SHARE_STATE_TOPIC,
+            SCHEMAS_TOPIC,
+            LETTERS,
+        ] {
             for id in partitions_of(image, topic) {
-                tiering.ids.insert((topic, id.partition.0), id);
+                // A deleted topic continues in its successor, and not in a namesake.
+                let known = tiering.ids.entry((topic, id.partition.0)).or_insert(id);
+                if image.predecessors(id.topic_id).contains(&known.topic_id) {
+                    *known = id;
+                }
                 let ends = tiering.seen.ends.entry(id).or_default();
                 ends.entry(self.invariants.committed().end(id)).or_insert(now);
                 if let Some(mark) = image.partition(id).and_then(|it| it.tier.as_ref()) {
@@ -118,7 +137,7 @@ impl World {
     }
 
     fn check_starts(&self, replica: &ReplicaView) -> Outcome {
-        let deletable = self.deletable(replica.id);
+        let deletable = self.invariants.committed().deletable(replica.id);
         let tiered = self.tiering.seen.tiered.get(&replica.id).copied().unwrap_or_default();
         // Retention may reach records that were given up, before their follower truncates them.
         let has_retention = self.tiering.plan.retention != Retention::Endless && !replica.is_compacted;
@@ -176,7 +195,7 @@ impl World {
             } else {
                 "VIS"
             };
-            match response.agrees_with(self.written(place), place) {
+            match response.agrees_with(self.written(place)) {
                 Some(agrees) => ensure(agrees, promise, || format!("{place:?} contradicts {response:?}"))?,
                 None => self.tiering.journal.lock().unjudged.push((site, place, response)),
             }

@@ -46,6 +46,9 @@ pub(super) struct Rescue {
 
 impl Rescue {
     pub(super) fn steps(&self) -> Plan<'_> {
+        if bugs::is_planted(bugs::Bug::RescueIgnoresId) {
+            return plan(&self.candidates, None);
+        }
         plan(&self.candidates, self.chosen_id.as_deref())
     }
 
@@ -130,7 +133,7 @@ pub(super) async fn set_namesakes_aside(
     let known = BTreeSet::from_iter(before.iter().map(|log| (log.broker, log.path.as_str())));
     for log in aside_logs(brokers).await? {
         // The plan has chosen among the logs that were aside before.
-        if !known.contains(&(log.broker, log.path.as_str())) {
+        if !known.contains(&(log.broker, log.path.as_str())) || bugs::is_planted(bugs::Bug::RescueIgnoresId) {
             by_topic.entry(log.topic.clone()).or_default().push(log);
         }
     }

@@ -41,7 +41,10 @@ pub(super) async fn unlinked_topics(sides: &mut Sides, mirror: &MirrorStatus, to
     }
     others.retain(|name| pattern.matches(name) && !name.starts_with("__"));
     for name in others {
-        let is_expected = there.contains_key(name) && filter.takes(name) && !of_mirrors.contains(name);
+        let is_expected = there.contains_key(name)
+            && filter.takes(name)
+            && !of_mirrors.contains(name)
+            && !bugs::is_planted(bugs::Bug::UndeleteForgetsMirror);
         let subject = format!("topic {name}");
         findings.push(if listed.removed_topics.contains(name) {
             Finding::new(

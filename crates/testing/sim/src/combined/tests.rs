@@ -1,0 +1,82 @@
+//! Runs with combined features, and the search for the deliberate bugs between them.
+
+use std::collections::BTreeMap;
+
+use bugs::Bug;
+
+use super::chaos;
+use crate::features::Feature::{self, Bucket, Mirror, Transactions, Undo};
+use crate::tests::{assert_found, run_one_seed_twice, run_seeds};
+use crate::world::Scenario;
+
+#[test]
+fn one_combined_seed() {
+    run_one_seed_twice(Scenario::combined);
+}
+
+#[test]
+fn combined_seeds() {
+    let mut pairs = BTreeMap::<String, u64>::new();
+    for (pair, count) in run_seeds(Scenario::combined, 2, "one_combined_seed")
+        .into_iter()
+        .flat_map(|it| it.pairs)
+    {
+        *pairs.entry(pair).or_default() += count;
+    }
+    println!("{pairs:?}");
+    assert!(pairs.values().any(|count| *count > 0));
+}
+
+/// The `nth` seed that has the features `on`, and lacks the features `off`.
+fn nth_with(nth: u64, on: &[Feature], off: &[Feature]) -> Scenario {
+    let fits = |it: &Scenario| on.iter().all(|feature| it.has(*feature)) && !off.iter().any(|feature| it.has(*feature));
+    (1..)
+        .map(Scenario::combined)
+        .filter(fits)
+        .nth(usize::try_from(nth).unwrap())
+        .unwrap()
+}
+
+#[test]
+fn the_deliberate_bug_between_a_transaction_and_an_undelete_is_found() {
+    assert_found(
+        Bug::ReplaceIgnoresTransactions,
+        &["TXN-1"],
+        3,
+        |nth| nth_with(nth, &[Transactions, Undo], &[Mirror]),
+        chaos,
+    );
+}
+
+#[test]
+fn the_deliberate_bug_between_a_deletion_and_a_rescue_is_found() {
+    assert_found(
+        Bug::RescueIgnoresId,
+        &["KEEP"],
+        6,
+        |nth| nth_with(nth, &[Undo], &[Mirror, Bucket]),
+        chaos,
+    );
+}
+
+#[test]
+fn the_deliberate_bug_between_an_undone_reset_and_a_mirror_is_found() {
+    assert_found(
+        Bug::MirrorKeepsRemovedOffset,
+        &["MIR-5"],
+        0,
+        |nth| nth_with(nth, &[Undo, Mirror], &[Bucket]),
+        chaos,
+    );
+}
+
+#[test]
+fn the_deliberate_bug_between_an_undelete_and_a_copy_back_is_found() {
+    assert_found(
+        Bug::UndeleteForgetsMirror,
+        &["TRUE"],
+        0,
+        |nth| nth_with(nth, &[Undo, Mirror], &[Bucket]),
+        chaos,
+    );
+}
