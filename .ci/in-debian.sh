@@ -21,7 +21,7 @@ fi
 read -ra options <<<"${DOCKER_OPTIONS:-}"
 # The volumes give the nodes' data and the inner Docker an ordinary file system instead of an overlay.
 exec docker run --rm --init --privileged --cgroupns=host --volume /dev:/dev --volume /tmp --volume /var/lib/docker \
-  --volume "$PWD:/klamm" --workdir /klamm --env PACKAGES --env RUSTUP_TOOLCHAIN \
-  --volume "$(rustup show home):/root/.rustup" --volume "$(dirname "$(command -v rustup)"):/opt/rustup:ro" \
+  --volume "$PWD:/klamm" --workdir /klamm --env PACKAGES --env RUSTUP_TOOLCHAIN --env RUSTUP_HOME=/opt/toolchains \
+  --volume "$(rustup show home):/opt/toolchains" --volume "$(dirname "$(command -v rustup)"):/opt/rustup:ro" \
   --volume "$(go env GOROOT):/opt/go:ro" --volume "$(command -v micromamba):/usr/local/bin/micromamba:ro" \
   "${options[@]}" debian:bookworm-slim bash .ci/in-debian.sh --inside "$@"
