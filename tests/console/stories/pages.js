@@ -9,7 +9,7 @@ import { loaded, see } from "../lib/stage.js";
  * @type {Record<string, (string | RegExp)[]>}
  */
 const MAIN_PAGES = {
-  "/": ["The brokers are healthy, but", "records waiting: nightly-export", "3 brokers are up", "Rack zone-"],
+  "/": ["The brokers are healthy, but", /records waiting: .*nightly-export \(/, "3 brokers are up", "Rack zone-"],
   "/topics": ["web.clickstream", "inventory.levels"],
   "/topic?name=orders&record=0-0": ["trace-id", "Partition 0, offset 0"],
   "/group?name=analytics": ["web.clickstream", "analytics-3"],
