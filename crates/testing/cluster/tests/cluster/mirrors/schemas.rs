@@ -35,6 +35,13 @@ fn a_stop_waits_for_the_schemas_and_the_registry_goes_on_with_their_ids() {
     for (id, name) in [(1, "int"), (2, "long"), (3, "double")] {
         new.says(&format!("schema describe --id {id}"), &format!("\"{name}\""));
     }
+
+    for line in ["mirror copy-back old --dry-run", "mirror copy-back old"] {
+        new.refuses(line, "set klamm.schema.registry.owned=false on the source's topic");
+    }
+    old.run("topic alter _schemas -c klamm.schema.registry.owned=false");
+    new.comes_to_say("mirror copy-back old", "restart the clients");
+    old.comes_to_say("schema describe --id 3", "\"double\"");
 }
 
 /// A source with `orders` and another registry's `_schemas`, and a cluster with a registry and the mirror `old`.

@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
+use metadata::schemas::{OWNED_KEY, SCHEMAS_TOPIC};
 use mirror::copy_back::Limits;
 use serde::Serialize;
 use types::Check;
+use wire::SCHEMA_REGISTRY_TAG;
+use wire::messages::DescribeClusterRequest;
 
 use super::groups::{Commits, own_commits};
 use super::partition::WayBack;
@@ -100,6 +103,23 @@ pub async fn copy_back(
     Ok(result)
 }
 
+/// Whether the topic is `_schemas`, and Klamm's registry protects it on the source.
+async fn is_closed_by_registry(sides: &mut Sides, topic: &str, configs: &BTreeMap<String, String>) -> Result<bool> {
+    let is_owned = configs
+        .get(OWNED_KEY)
+        .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+    if topic != SCHEMAS_TOPIC || !is_owned {
+        return Ok(false);
+    }
+    let cluster = sides
+        .source
+        .brokers
+        .call_any(&DescribeClusterRequest::default())
+        .await?;
+    let mut brokers = cluster.brokers.iter();
+    Ok(brokers.any(|broker| broker.unknown_tagged_fields.contains_key(&SCHEMA_REGISTRY_TAG)))
+}
+
 impl CopiedBack {
     async fn survey(
         &mut self,
@@ -175,6 +195,12 @@ impl CopiedBack {
             let configs = sides.source.configs(&place.0).await;
             let now = sides.own.brokers.connection().now_ms()?;
             match configs {
+                Ok(configs) if is_closed_by_registry(sides, &place.0, &configs).await? => self.report(
+                    Severity::Blocking,
+                    subject(place),
+                    "it has new schemas, and the source's registry lets no client write to it",
+                    &format!("records can't be read without their schemas, so set {OWNED_KEY}=false on the source's topic, and run the command again"),
+                ),
                 Ok(configs) => self
                     .findings
                     .extend(way.find_refused(sides, &Limits::of(&configs, now)).await?),
