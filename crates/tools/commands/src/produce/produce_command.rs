@@ -12,7 +12,7 @@ use admin::brokers::Brokers;
 use admin::connection::CLIENT_ID;
 use admin::printable::printable;
 use admin::schemas::recent_misfits;
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{Args, ValueEnum};
 use rdkafka::config::ClientConfig;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
@@ -177,14 +177,18 @@ impl ProduceArgs {
         if !reads_lines {
             producer.context().hide_errors();
         }
-        if let Some(record) = self.input.only_record() {
-            return self.send(producer, tombstones, record);
-        }
-        let send_line = |line| {
-            self.input
-                .record(line)?
-                .map_or(Ok(()), |record| self.send(producer, tombstones, record))
+        // Returns false for a blank line, which has no record.
+        let send = |given: Option<Record>| -> Result<bool> {
+            let Some(given) = given else { return Ok(false) };
+            let Some(record) = self.encoding.encoded(given)? else {
+                return Ok(false);
+            };
+            self.send(producer, tombstones, &record).map(|()| true)
         };
+        if let Some(record) = self.input.only_record() {
+            return send(Some(record)).map(drop);
+        }
+        let send_line = |line| send(self.input.record(line)?);
         if reads_lines {
             let mut lines = InputLines::new(io::stdin().lock());
             let mut has_returns = false;
@@ -198,7 +202,8 @@ impl ProduceArgs {
         }
         for file in &self.files {
             let content = fs::read(file).with_context(|| format!("can't read {}", file.display()))?;
-            send_line(content).with_context(|| file.display().to_string())?;
+            let is_sent = send_line(content).with_context(|| file.display().to_string())?;
+            ensure!(is_sent, "{} is blank, so it has no record", file.display());
         }
         for (at, record) in self.records.iter().enumerate() {
             send_line(record.clone().into_bytes()).with_context(|| format!("record {}", at + 1))?;
@@ -236,24 +241,21 @@ impl ProduceArgs {
         config
     }
 
-    fn send(&self, producer: &ThreadedProducer<Deliveries>, tombstones: &Tombstones<'_>, given: Record) -> Result<()> {
-        let Some(given) = self.encoding.encoded(given)? else {
-            return Ok(());
-        };
-        self.rules.check(&given)?;
+    fn send(&self, producer: &ThreadedProducer<Deliveries>, tombstones: &Tombstones<'_>, given: &Record) -> Result<()> {
+        self.rules.check(given)?;
         let named = self.partition.or(given.partition);
         let is_placed = named.is_some() || self.properties.iter().any(|(name, _)| name.ends_with("partitioner"));
         let found = if is_placed || !self.rules.may_be_compacted() {
             Vec::new()
         } else {
-            tombstones.partitions(&given)?
+            tombstones.partitions(given)?
         };
         if found.is_empty() {
-            return self.send_to(producer, &given, named);
+            return self.send_to(producer, given, named);
         }
         found
             .into_iter()
-            .try_for_each(|partition| self.send_to(producer, &given, Some(partition)))
+            .try_for_each(|partition| self.send_to(producer, given, Some(partition)))
     }
 
     fn send_to(&self, producer: &ThreadedProducer<Deliveries>, given: &Record, partition: Option<i32>) -> Result<()> {

@@ -111,4 +111,8 @@ fn a_file_becomes_one_record() {
     assert!(error.contains("before this error: 1"), "{error}");
     let written = records(&cluster, "t");
     assert_eq!((written.len(), &written[0]["valueHex"]), (1, &json!("fffe0d0a000a")));
+
+    std::fs::write(&file, "\n").unwrap();
+    let error = run(&cluster, &format!("produce t --input json --file {path}")).unwrap_err();
+    assert!(error.contains("is blank"), "{error}");
 }
