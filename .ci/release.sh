@@ -19,8 +19,10 @@ use_shipped_binary() {
 }
 
 has_no_test_features() {
-  local features symbols
-  symbols=$(nm --demangle "$KLAMM_BIN") && grep -q ' broker::' <<<"$symbols" && ! grep -w 'bugs::.*' <<<"$symbols" &&
+  local features symbols file=$KLAMM_BIN
+  # The binary of the packages is stripped.
+  [ -z "${PACKAGES:-}" ] || file=$(echo "$PACKAGES"/klamm-*-linux-"$HOSTTYPE".debug)
+  symbols=$(nm --demangle "$file") && grep -q ' broker::' <<<"$symbols" && ! grep -w 'bugs::.*' <<<"$symbols" &&
     features=$(cargo tree --locked --package klamm --no-default-features --edges normal --prefix none --format '{p} {f}') &&
     ! grep -E '^workspace-hack |[ ,]test-util' <<<"$features"
 }
@@ -137,6 +139,7 @@ section_trust() {
 
 # Random subsets of the features on the same topics, in the simulation.
 section_combined() {
+  install_compiler
   check '500 seeds with combined features' cargo xtask sim --release --combined --seeds 500
 }
 

@@ -13,7 +13,7 @@ permissions:
 
 jobs:
   advisories:
-    runs-on: ubuntu-22.04
+    runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
       - uses: actions/checkout@v4
