@@ -73,9 +73,22 @@ impl Registry {
         }
     }
 
-    /// Whether this is the cluster's own registry, and knows the user by the cluster's login.
-    pub fn uses_cluster_login(&self) -> bool {
-        self.named_url().is_none() && matches!(Login::of(&self.connection.registry_properties()), Ok(None))
+    /// Whether this is the cluster's own registry, and knows the user by the cluster's login. A port without SASL ignores
+    /// that login, so each address must refuse a request that lacks it.
+    pub async fn demands_cluster_login(&self) -> Result<bool> {
+        if self.named_url().is_some() || !matches!(Login::of(&self.connection.registry_properties()), Ok(None)) {
+            return Ok(false);
+        }
+        let route = self.route().await?;
+        for address in &route.addresses {
+            let request = Request::get(format!("{address}/subjects")).body(String::new())?;
+            let answer = Box::pin(http_client::send(request, route.tls.as_deref(), ANSWER_BYTES_MAX));
+            let answer = timeout(self.timeout, answer).await;
+            if !matches!(answer, Ok(Ok(answer)) if answer.status() == StatusCode::UNAUTHORIZED) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The addresses that the connection's properties name, without a login.

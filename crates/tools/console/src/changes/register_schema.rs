@@ -88,8 +88,10 @@ impl Candidate {
                 None => "Enter a subject and its schema.".to_owned(),
             }));
         }
-        // Such a registry can't tell the visitors apart, so it would let a mere reader change any subject.
-        if !registry.uses_cluster_login() && !Rights::may_register(Arc::clone(viewer), topic_of(subject)).await? {
+        // A registry that can't tell the visitors apart would let a mere reader change any subject.
+        if !Rights::may_register(Arc::clone(viewer), topic_of(subject)).await?
+            && !registry.demands_cluster_login().await?
+        {
             let acl = format!(
                 "Write on the existing topic {}, or AlterConfigs on the cluster",
                 topic_of(subject)
