@@ -253,4 +253,33 @@ export default [
       }
     },
   },
+  {
+    name: "a reader registers no schema at the cluster's own registry without SASL",
+    async run(stage) {
+      const [sasl, registry] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+      const settings = [
+        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms=SCRAM-SHA-256",
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users=User:ANONYMOUS",
+        `klamm.schema.registry.listener=${registry}`,
+        "klamm.schema.registry.client.listener=PLAINTEXT",
+      ];
+      const node = stage.own(await Nodes.start({ count: 1, settings, listeners: [`USERS://${sasl}`] }));
+      await node.run("topic create read");
+      await node.run("user create ann --mechanism SCRAM-SHA-256", "password of ann\n");
+      await node.run("acl allow ann read --topic read");
+      const { origin } = stage.own(await serve(["console", "-b", sasl, "--listen", "127.0.0.1:0", "--write"]));
+      const page = await stage.open(`${origin}/schemas`);
+      const { dialog, preview, field, press } = dialogOf(page);
+      await signIn(page, "ann");
+      await page.getByRole("link", { name: "Register schema" }).click();
+      await field("Subject").fill("read-value");
+      await field("Schema").fill(order());
+      await see(preview, /first version|needs an ACL/);
+      await press("Register");
+      await see(dialog.getByRole("alert"), /allows Write on .*topic read/);
+      assert.doesNotMatch(await node.run("schema list"), /read-value/);
+    },
+  },
 ];
