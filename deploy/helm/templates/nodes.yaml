@@ -29,7 +29,8 @@
 {{- $restarts := include "klamm.restarts" (list $ $group (print $properties $own "\n" $start "\n" $credentials)) | fromJson }}
 {{- $volume := $nodes.persistence }}
 {{- $isHeld := not (empty $.Values.diagnosticMode.enabled) }}
-{{- $pause := toString $nodes.minReadySeconds | default (ternary 0 40 $.Klamm.usesPodServices) | int }}
+{{- /* A pod can be ready before its service or its name leads to it. A client that dials it then hangs for 30 s. */}}
+{{- $pause := toString $nodes.minReadySeconds | default (ternary 5 40 $.Klamm.usesPodServices) | int }}
 ---
 apiVersion: v1
 kind: ConfigMap
