@@ -137,4 +137,10 @@ class Release:
 
     def lose_volumes(self, *indexes: int) -> None:
         self.kubectl("delete", "pvc", "--wait=false", *(f"data-{pod(it)}" for it in indexes))
-        self.kubectl("delete", "pod", *map(pod, indexes))
+        self.delete_pods(*map(pod, indexes))
+
+    def delete_pods(self, *selection: str) -> None:
+        """kubectl's own wait can miss the end of a pod that is replaced under the same name, and then never returns."""
+        uids = set(self.kubectl("get", "pods", *selection, "-o=jsonpath={..metadata.uid}").split())
+        self.kubectl("delete", "pods", "--wait=false", *selection)
+        until("the pods have ended", lambda: not uids & self.pods())

@@ -45,7 +45,7 @@ def restarts(release: Release) -> None:
         release.lose_volumes(0)
         release.wait_until_healthy()
     with app.writing("all pods deleted", may_stall=True):
-        release.kubectl("delete", "pods", "--all")
+        release.delete_pods("--all")
         release.wait_until_healthy()
 
 
@@ -66,6 +66,7 @@ def refusals(release: Release) -> None:
         "controller.persistence.enabled=false": "other volumes",
         "controller.persistence.size=1Gi": "can't shrink",
         "listeners.controller.name=OTHER": "rolling update can't",
+        f"{RETENTION}=100": "both groups at once",
     }.items():
         assert reason in release.refusal(setting)
 
@@ -84,6 +85,15 @@ def refusals(release: Release) -> None:
         assert not release.evict("events-klamm-broker-0")
     finally:
         run("kubectl", "uncordon", "localhost")
+
+    release.wait_until_healthy()
+    before, changed = release.pods(), ("controller.persistence.size=16Gi", f"{RETENTION}=100")
+    release.apply(*changed, "broker.updateStrategy.type=OnDelete")
+    release.kubectl("rollout", "status", "statefulset/events-klamm-controller", "--timeout=390s")
+    assert len(before & release.pods()) == 1
+    release.apply(*changed)
+    release.wait_until_healthy()
+    assert not before & release.pods()
 
 
 def removed_users(release: Release) -> None:
@@ -131,13 +141,13 @@ def dead_pod(release: Release) -> None:
         # This restarts no pod.
         release.apply(f"{RETENTION}=100", "service.annotations.team=shop")
         release.apply(f"{RETENTION}=200", "controller.updateStrategy.type=OnDelete")
-        release.kubectl("delete", "pod", pod(0))
+        release.delete_pods(pod(0))
         until("the pod is repaired", lambda: release.kubectl("wait", f"pod/{pod(0)}", "--for=condition=Ready"))
         release.apply(f"{RETENTION}=200")
         release.wait_until_healthy()
     hold(0)
     release.apply(f"{RETENTION}=300", "upgradeCheck.allowUnreadyPods=true")
-    release.kubectl("delete", "pod", pod(0))
+    release.delete_pods(pod(0))
     release.wait_until_healthy()
     app.check_records()
 
@@ -150,7 +160,7 @@ def new_login(release: Release) -> None:
     release.values = secure_values()
     assert "rolling update can't" in release.refusal()
     release.apply("controller.updateStrategy.type=OnDelete", has_hooks=False)
-    release.kubectl("delete", "pods", "-l", "klamm/broker")
+    release.delete_pods("-l", "klamm/broker")
     release.wait_until_healthy()
     release.install()
     assert Application(release, "app").can_log_in()
@@ -188,11 +198,11 @@ def lost_majority(release: Release) -> None:
         release.apply()
     release.lose_volumes(1, 2)
     release.apply("diagnosticMode.enabled=true")
-    release.kubectl("delete", "pod", pod(0))
+    release.delete_pods(pod(0))
     until("the pod is held", lambda: "diagnosticMode" in release.kubectl("logs", pod(0)))
     print(release.klamm("quorum recover --data /var/lib/kafka/data/data --accept-metadata-loss"))
     release.apply()
-    release.kubectl("delete", "pod", pod(0))
+    release.delete_pods(pod(0))
     release.wait_until_healthy()
     assert release.voters() == [0, 1, 2]
     app.check_records()
@@ -233,9 +243,15 @@ def security(release: Release) -> None:
 def upgrade(release: Release, user: str = "") -> None:
     release.install(version="old")
     app = Application(release, user)
+    if user:
+        release.values["sasl"]["client"]["users"] = [user]
+        if isinstance(release, SyncedRelease):
+            assert "user delete former" in release.refusal()
+            release.klamm("user delete former")
     with app.writing("upgrade from 0.4"):
         release.apply()
         release.wait_until_healthy()
+    assert "former" not in release.klamm("user list")
     evict_each(release, app)
     domain = f"events-klamm-controller-headless.{release.namespace}.svc.cluster.local"
     app.settings["bootstrap.servers"] = f"{pod(0)}.{domain}:9092"
@@ -243,7 +259,7 @@ def upgrade(release: Release, user: str = "") -> None:
 
 
 def upgrade_with_tls(release: Release) -> None:
-    release.values = secure_values()
+    release.values = secure_values() | {"sasl": {"client": {"users": ["app", "former"]}}}
     upgrade(release, "app")
 
 

@@ -39,6 +39,13 @@ may_roll() {
   done
 }
 
+# check_one_group GROUP..: Kubernetes updates two StatefulSets independently, so two brokers would stop at once.
+check_one_group() {
+  [[ $# -lt 2 || ! ${last_ready[controller]} || ! ${last_ready[broker]} ]] ||
+    refuse "it would restart both groups at once, and both have brokers. Upgrade with broker.updateStrategy.type=OnDelete,
+wait until the controller pods are ready, and upgrade again without it. To accept failed writes instead, set upgradeCheck.allowUnreadyPods=true."
+}
+
 # check_health GROUP..: takes the groups whose pods restart, after a survey.
 check_health() {
   # DNS may have a replaced pod's old address for 30 s.

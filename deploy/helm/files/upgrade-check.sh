@@ -24,7 +24,7 @@ check_pod() {
 
 # check_settings STATEFULSET COUNT HAS_ALL_FILES
 check_settings() {
-  local index status said missing="No such file or directory|the Secret for .* doesn't exist"
+  local index status said missing="No such file or directory|the Secret for .* doesn't exist|client-passwords must have"
   for ((index = 0; index < $2; index++)); do
     status=0
     said=$(check_pod "$1-$index" 2>&1) || status=$?
@@ -110,6 +110,19 @@ check_controllers_only() {
 check_login() {
   [ ! -f /shared/client.properties ] || klamm topic list >/dev/null ||
     needs_full_restart "with $1, a new pod couldn't log in to the running nodes"
+}
+
+# check_unmarked_users KEPT: charts before 0.5 didn't mark their users, so the provisioning job would leave a removed one. Takes a list with commas.
+check_unmarked_users() {
+  local user listed former
+  [ ! -s /installed/facts/name ] || return 0
+  former=$(installed controller/scram-users)
+  for user in ${former//,/ }; do
+    [[ ,$1, != *",$user,"* ]] || continue
+    if ! listed=$(klamm user list --output json) || [[ $listed == *"\"$user\""* ]]; then
+      refuse "the removed user $user could still log in. Run \`klamm user delete $user\` first, or keep the user until the next upgrade."
+    fi
+  done
 }
 
 # check_cluster_id ID: passes if the cluster doesn't answer, because the upgrade may correct a wrong id.

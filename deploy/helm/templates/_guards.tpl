@@ -88,6 +88,12 @@ has_line controller/server.properties process.roles=controller ||
 {{- with $values.clusterId | default ($values.kraft).clusterId }}
 has_line controller/server.properties 'cluster.id={{ . }}' || check_cluster_id {{ squote . }}
 {{- end }}
+{{- if not $state.installed }}
+check_unmarked_users '{{ join "," $state.scramUsers }}{{ range $state.logins }},{{ .user }}{{ end }}'
+{{- end }}
+{{- if not (or $values.controller.controllerOnly $values.upgradeCheck.allowUnreadyPods) }}
+check_one_group "${restarting[@]}"
+{{- end }}
 {{- end -}}
 
 {{/* The commands that refuse what only a restart of all pods can change. Takes the list of klamm.guards. */}}
