@@ -166,7 +166,7 @@ controller: &nodes
   terminationGracePeriodSeconds: 60
   updateStrategy: {type: RollingUpdate}
   # A rolling update waits this long before it stops the next pod. Below Kubernetes 1.34, the readiness probe waits instead.
-  # "" means 5 with podServices, and else 40.
+  # "" means 40. With podServices it means 30, or 0 below 1.34.
   minReadySeconds: ""
   podSecurityContext:
     enabled: true

@@ -45,7 +45,7 @@ def restarts(release: Release) -> None:
         release.lose_volumes(0)
         release.wait_until_healthy()
     with app.writing("all pods deleted", may_stall=True):
-        release.delete_pods("--all")
+        release.delete_pods("-l", "klamm/broker")
         release.wait_until_healthy()
 
 

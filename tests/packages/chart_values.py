@@ -171,7 +171,7 @@ class ValuesTest(unittest.TestCase):
             self.assertEqual([it["spec"]["maxUnavailable"] for it in of_kind(manifests, "PodDisruptionBudget").values()], [limit])
 
     def test_own_certificates_keep_the_headless_names(self) -> None:
-        for enabled, domain, pause in ("", "shop-klamm-controller-headless.default", 40), ("true", "default", 5):
+        for enabled, domain, pause in ("", "shop-klamm-controller-headless.default", 40), ("true", "default", 30):
             manifests = render("shop", f"{TLS},tls.existingSecret=own,podServices.enabled={enabled}", files=())
             self.assertIn(f"$index.{domain}.svc", first(manifests, "ConfigMap")["data"]["start.sh"])
             self.assertEqual(first(manifests, "StatefulSet")["spec"]["minReadySeconds"], pause)

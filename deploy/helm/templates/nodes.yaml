@@ -29,8 +29,10 @@
 {{- $restarts := include "klamm.restarts" (list $ $group (print $properties $own "\n" $start "\n" $credentials)) | fromJson }}
 {{- $volume := $nodes.persistence }}
 {{- $isHeld := not (empty $.Values.diagnosticMode.enabled) }}
-{{- /* A pod can be ready before its service or its name leads to it. A client that dials it then hangs for 30 s. */}}
-{{- $pause := toString $nodes.minReadySeconds | default (ternary 5 40 $.Klamm.usesPodServices) | int }}
+{{- /* A client that dials a pod while it is replaced may get its old address, and hang for 30 s. Until then the pod must not take over. */}}
+{{- $pause := toString $nodes.minReadySeconds | default (ternary 30 40 $.Klamm.usesPodServices) | int }}
+{{- /* A later readiness also delays the first start, which is too high a price for that rare case with podServices. */}}
+{{- $readyAfter := and $.Klamm.usesPodServices (not (toString $nodes.minReadySeconds)) | ternary 0 $pause }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -134,7 +136,7 @@ spec:
           {{- $fields := set (omit (index $nodes $probe) "enabled") "httpGet" (dict "path" $path "port" "http") }}
           {{- /* Before 1.34, a rolling update of parallel pods ignores minReadySeconds (kubernetes/kubernetes#119234). */}}
           {{- if and (eq $probe "readinessProbe") (semverCompare "<1.34.0-0" $.Capabilities.KubeVersion.Version) }}
-            {{- $_ := set $fields "initialDelaySeconds" (max $fields.initialDelaySeconds $pause) }}
+            {{- $_ := set $fields "initialDelaySeconds" (max $fields.initialDelaySeconds $readyAfter) }}
           {{- end }}
           {{ $probe }}: {{ toJson $fields }}
           {{- end }}
