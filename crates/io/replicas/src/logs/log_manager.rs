@@ -37,7 +37,7 @@ use super::log_manager_error::LogManagerError;
 use super::set_aside::SetAsideLogs;
 use super::unopened::UnopenedLog;
 
-/// A log that was found at startup.
+/// An open log that has no replica yet.
 #[derive(Debug)]
 pub struct FoundLog {
     /// The open log.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use futures::future::join_all;
 use metadata::balance::Volumes;
 use metadata::{MetadataImage, PartitionRegistration};
-use storage::{Log, LogConfig};
-use types::{Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
+use storage::LogConfig;
+use types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
 
 use super::removal::name_of;
 use super::replica_manager::ReplicaManager;
@@ -21,9 +21,9 @@ use crate::partition::{Partition, PartitionSettings, ReplicaDisk, RoleChange};
 /// of a large topic are available early.
 const MADE_AT_ONCE: usize = 64;
 
-/// For each new replica: the index of its log directory, and its log or the error of the creation. A replica has no
-/// entry if its directory went offline meanwhile, or if its creation is postponed.
-type MadeLogs = HashMap<TopicIdPartition, (usize, Result<Log, Arc<LogManagerError>>)>;
+/// For each new replica: its log, or the error of the creation. A replica has no entry if its directory went offline
+/// meanwhile, or if its creation is postponed.
+type MadeLogs = HashMap<TopicIdPartition, Result<FoundLog, Arc<LogManagerError>>>;
 
 /// A cache of topic settings, so that they are resolved and stored once per topic, and not for each partition.
 pub(super) type Settings = HashMap<TopicId, Arc<PartitionSettings>>;
@@ -185,7 +185,6 @@ impl ReplicaManager {
         let mut jobs = Vec::new();
         for (directory, wanted) in self.wanted_logs(image, ids, settings, volumes) {
             let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
-            let topics = Vec::from_iter(wanted.iter().map(|log| log.name.topic.clone()));
             let replicas = Arc::clone(self);
             let make = move || {
                 let forgotten = replicas.forget_removed(directory).map_err(Arc::new);
@@ -196,7 +195,17 @@ impl ReplicaManager {
                         logs.forget(directory);
                         (id, Err(Arc::clone(error)))
                     }
-                    _ => (id, logs.create(directory, &name, id, config, now).map_err(Arc::new)),
+                    _ => {
+                        // An undeleted, rescued or unopened log has a high watermark, and derives its transactions from it.
+                        let high_watermark = logs.offsets_of_unopened(directory, id).high_watermark;
+                        let made = logs.create(directory, &name, id, config, now).map(|log| FoundLog {
+                            log: Box::new(log),
+                            topic: name.topic.clone(),
+                            high_watermark,
+                            directory,
+                        });
+                        (id, made.map_err(Arc::new))
+                    }
                 };
                 wanted.into_iter().map(make).collect::<Vec<_>>()
             };
@@ -206,26 +215,14 @@ impl ReplicaManager {
                 replicas.unless_offline(directory, making).await.unwrap_or_default()
             };
             // The topic may be gone when a late log is ready. Logs from startup have the same problem, and a way out.
-            let keep = move |replicas: &Self, logs: Vec<(TopicIdPartition, Result<Log, _>)>| {
-                let found = logs.into_iter().zip(topics).filter_map(|((id, log), topic)| {
-                    let (log, high_watermark) = (Box::new(log.ok()?), Offset::ZERO);
-                    Some((
-                        id,
-                        FoundLog {
-                            log,
-                            topic,
-                            high_watermark,
-                            directory,
-                        },
-                    ))
-                });
+            let keep = move |replicas: &Self, logs: Vec<(TopicIdPartition, Result<FoundLog, _>)>| {
+                let found = logs.into_iter().filter_map(|(id, log)| Some((id, log.ok()?)));
                 replicas.found.lock().extend(found);
             };
-            jobs.push(async move { (directory, self.or_postpone(directory, making, keep).await) });
+            jobs.push(self.or_postpone(directory, making, keep));
         }
-        for (directory, logs) in join_all(jobs).await {
-            let logs = logs.into_iter().flatten();
-            made.extend(logs.map(|(id, log)| (id, (directory, log))));
+        for logs in join_all(jobs).await {
+            made.extend(logs.into_iter().flatten());
         }
         made
     }
@@ -297,14 +294,13 @@ impl ReplicaManager {
         let _handover = self.handover.lock();
         let found = self.found.lock().remove(&id);
         let (mut log, directory, high_watermark) = match (found, made.remove(&id)) {
-            (Some(found), _) => (found.log, found.directory, found.high_watermark),
-            (None, Some((directory, Ok(log)))) => (Box::new(log), directory, Offset::ZERO),
-            (None, Some((_, Err(error)))) if error.is_passing() && !error.is_full() => {
+            (Some(found), _) | (None, Some(Ok(found))) => (found.log, found.directory, found.high_watermark),
+            (None, Some(Err(error))) if error.is_passing() && !error.is_full() => {
                 self.shared.warn_of_limit(&*error);
                 self.postpone_replica(id);
                 return None;
             }
-            (None, Some((_, Err(error)))) => {
+            (None, Some(Err(error))) => {
                 let effect = if error.is_full() {
                     "the broker retries"
                 } else {
@@ -366,7 +362,7 @@ mod tests {
     use storage::{Checkpoint, CheckpointEntry, FileSystem, read_text};
     use tokio::task::yield_now;
     use tokio::time::timeout;
-    use types::{BrokerId, PartitionIndex, TimestampMs, Uuid};
+    use types::{BrokerId, Offset, PartitionIndex, TimestampMs, Uuid};
 
     use super::*;
     use crate::BlockingPool;

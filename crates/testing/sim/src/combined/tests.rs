@@ -6,7 +6,8 @@ use bugs::Bug;
 
 use super::chaos;
 use crate::features::Feature::{self, Bucket, Mirror, Transactions, Undo};
-use crate::tests::{assert_found, run_one_seed_twice, run_seeds};
+use crate::run::run;
+use crate::tests::{assert_found, assert_kept, run_one_seed_twice, run_seeds, start_log};
 use crate::world::Scenario;
 
 #[test]
@@ -25,6 +26,15 @@ fn combined_seeds() {
     }
     println!("{pairs:?}");
     assert!(pairs.values().any(|count| *count > 0));
+}
+
+#[test]
+fn seeds_that_found_faults_keep_the_promises() {
+    start_log();
+    // An undeleted replica forgot its high watermark, while its log didn't.
+    for seed in [122, 1613] {
+        assert_kept(seed, &run(Scenario::combined(seed), 60));
+    }
 }
 
 /// The `nth` seed that has the features `on`, and lacks the features `off`.
