@@ -123,10 +123,6 @@ impl Course<'_, '_> {
         let Some(mut operator) = self.operator.take() else {
             return Ok(());
         };
-        if self.has(Feature::Schemas) {
-            // The source's registry lets no client write to its topic.
-            operator.topics = "events|table";
-        }
         operator.copy_back(self.sites)
     }
 }

@@ -1,4 +1,4 @@
-//! The episodes with `klamm topic undelete` and `klamm log rescue`. The operator consents to no loss.
+//! The episodes with `klamm topic undelete` and `klamm log rescue`. The checks allow them no loss.
 
 use admin::rescue::RescueOptions;
 use admin::topics::{Accepted, UndeleteOptions};
@@ -110,8 +110,16 @@ impl Course<'_, '_> {
     fn undelete(&mut self, id: TopicId, options: UndeleteOptions) -> Outcome {
         self.repeat("undelete", |world| {
             let planning = plan_undelete(world.connection(), id, options.clone());
+            let may_lose_power = world.scenario.faults.power;
             Some(Box::pin(async move {
-                let undeleted = planning.await?.apply(Accepted::default()).await?;
+                let planned = planning.await?;
+                // UNDO-2 allows this refusal after a power cut right behind the deletion. The records must still be there.
+                let refusal = planned.undeletion.plan.doubts.check(Accepted::default()).err();
+                let accepted = Accepted {
+                    loss: may_lose_power && refusal.is_some_and(|it| it.to_string().contains("has lost its note")),
+                    ..Accepted::default()
+                };
+                let undeleted = planned.apply(accepted).await?;
                 anyhow::ensure!(undeleted.unfinished.is_empty(), "{undeleted:?}");
                 Ok(())
             }))

@@ -33,6 +33,8 @@ struct Fixed {
     source_start: Offset,
     /// The offset from which the records of epochs below this one are given up.
     cut: Option<(Offset, LeaderEpoch)>,
+    /// Batches of earlier epochs were written under a former topic id. The other copies of them may still be set aside.
+    undelete_epoch: LeaderEpoch,
 }
 
 /// A compacted log is compared again from its start once in this many checks, because compaction may have removed
@@ -94,10 +96,17 @@ impl CommittedLog {
             let Some(&topic_id) = image.predecessors(topic.id).first() else {
                 continue;
             };
-            for (id, _) in topic.partitions_with_ids() {
+            for (id, partition) in topic.partitions_with_ids() {
                 let former = TopicIdPartition { topic_id, ..id };
                 if let (None, Some(fixed)) = (self.fixed.get(&id), self.fixed.get(&former)) {
-                    self.fixed.insert(id, fixed.clone());
+                    let undelete_epoch = partition.undelete_epoch;
+                    self.fixed.insert(
+                        id,
+                        Fixed {
+                            undelete_epoch,
+                            ..fixed.clone()
+                        },
+                    );
                     self.deletable.insert(id, self.deletable(former));
                 }
             }
@@ -228,7 +237,9 @@ impl CommittedLog {
                     fixed.end = batch.header.next_offset();
                     fixed.stable.on_batch(&batch.header);
                     fixed.batches.insert(at, Bytes::copy_from_slice(&batch.bytes));
-                    copies.check_copies(replica.id, fixed.end)?;
+                    if batch.header.leader_epoch >= fixed.undelete_epoch {
+                        copies.check_copies(replica.id, fixed.end)?;
+                    }
                 } else if fixed
                     .batches
                     .get(&at)
@@ -297,7 +308,9 @@ impl CommittedLog {
                 }
                 if batch.header.next_offset() > fixed.end {
                     fixed.end = batch.header.next_offset();
-                    copies.check_copies(replica.id, fixed.end)?;
+                    if batch.header.leader_epoch >= fixed.undelete_epoch {
+                        copies.check_copies(replica.id, fixed.end)?;
+                    }
                 }
             }
             *compared = next;

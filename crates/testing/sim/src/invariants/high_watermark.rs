@@ -8,7 +8,7 @@ use types::{LeaderEpoch, Offset, TopicIdPartition};
 
 use super::Violation;
 use crate::fabric::NodeId;
-use crate::view::NodeView;
+use crate::view::{NodeView, newest_image};
 
 /// `min.insync.replicas` of the simulated topics.
 const MIN_ISR: usize = 2;
@@ -24,8 +24,8 @@ pub(crate) struct HighWatermarks {
     before_cut: BTreeMap<(TopicIdPartition, NodeId), Offset>,
     /// The replicas that were online at the last check.
     seen: BTreeSet<(TopicIdPartition, NodeId)>,
-    /// Replicas whose log directory went offline. Between the last check and the fault, they may have led the partition
-    /// and acknowledged records that no check has seen.
+    /// Replicas whose log directory went offline, or whose topic was deleted. Since the last check, they may have led the
+    /// partition and acknowledged records that no check has seen.
     unseen: BTreeSet<(TopicIdPartition, NodeId)>,
 }
 
@@ -54,7 +54,11 @@ impl HighWatermarks {
     fn note_unseen(&mut self, views: &[NodeView], ailing: &BTreeSet<NodeId>) {
         let replicas = views.iter().flat_map(|view| view.replicas.values());
         let seen: BTreeSet<_> = replicas.map(|replica| (replica.id, replica.node)).collect();
-        let gone = self.seen.difference(&seen).filter(|(_, node)| ailing.contains(node));
+        let is_deleted = |id| newest_image(views).is_some_and(|image| image.partition(id).is_none());
+        let gone = self
+            .seen
+            .difference(&seen)
+            .filter(|(id, node)| ailing.contains(node) || is_deleted(*id));
         self.unseen.extend(gone.copied());
         self.unseen.retain(|replica| !seen.contains(replica));
         self.seen = seen;

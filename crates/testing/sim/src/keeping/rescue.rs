@@ -13,6 +13,8 @@ use crate::world::World;
 
 /// About how often a rescue waits.
 const AWAITS: u32 = 35;
+/// The refusals of a run after an interrupted one that has created the topic.
+const DONE_BEFORE: [&str; 3] = ["exists: give another name", "is set aside: see", "no log has this id"];
 
 /// The nodes with a topic's set-aside logs, by partition.
 type Logs = BTreeMap<i32, BTreeSet<NodeId>>;
@@ -55,8 +57,9 @@ impl World {
             }
             is_repeated = true;
         };
-        // A run refuses if an earlier one has created the topic.
-        let image = newest_image(&self.views()).filter(|_| result.is_ok() || is_repeated);
+        let is_done =
+            |error: &anyhow::Error| is_repeated && DONE_BEFORE.iter().any(|it| format!("{error:#}").contains(it));
+        let image = newest_image(&self.views()).filter(|_| result.as_ref().err().is_none_or(is_done));
         let rescued = image.and_then(|image| Some(image.topic(name)?.id));
         rescued.ok_or_else(|| Violation::new("KEEP", format!("the rescue of {name} ended with {result:?}")))
     }

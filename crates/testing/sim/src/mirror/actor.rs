@@ -23,7 +23,7 @@ use wire::messages::{
 
 use super::journal::{Journal, Response, Transaction};
 use super::sites::NAMES;
-use crate::clients::{COMMIT_MS, CREATE_MS, Clients, deletion};
+use crate::clients::{COMMIT_MS, CREATE_MS, Clients, configuration, deletion};
 use crate::dialer::Site;
 use crate::epochs::Exchange;
 use crate::fabric::NodeId;
@@ -37,6 +37,7 @@ const EXPECTED: [ErrorCode; 3] = [
 /// A producer that runs through an undelete also gets UNKNOWN_PRODUCER_ID.
 pub(super) const EXPECTED_WITH_UNDO: [ErrorCode; 4] =
     [EXPECTED[0], EXPECTED[1], EXPECTED[2], ErrorCode::UnknownProducerId];
+const TOPIC_RESOURCE: i8 = 2;
 const FETCH_ANSWER: Duration = Duration::from_millis(500);
 const OPERATOR_ANSWER: Duration = Duration::from_secs(12);
 /// The number of keys. With so few, compaction soon removes records.
@@ -343,6 +344,13 @@ impl Actor {
             .with_timeout_ms(CREATE_MS);
         let node = self.router.client.any_broker();
         let _ = self.router.client.call(node, 6, &request, OPERATOR_ANSWER).await;
+    }
+
+    /// Tries once to set a topic's config.
+    pub(super) async fn configure(mut self, topic: &'static str, config: (&str, &str)) {
+        let request = configuration(TOPIC_RESOURCE, topic.into(), &[config]);
+        let node = self.router.client.any_broker();
+        let _ = self.router.client.call(node, 1, &request, OPERATOR_ANSWER).await;
     }
 
     pub(super) async fn call(mut self, node: NodeId, call: MirrorCall) -> Option<MirrorReply> {

@@ -6,8 +6,9 @@
 use std::collections::BTreeMap;
 
 use admin::mirrors::{CopiedBack, Severity};
+use config::topic_schema::OWNED_KEY;
 use records::Record;
-use types::Offset;
+use types::{Offset, TopicIdPartition};
 
 use super::crew::{EARLY, LATE};
 use super::operator::Operator;
@@ -15,7 +16,9 @@ use super::sites::{NAMES, Outcome, Sites, ensure};
 use super::watch::records_of;
 use crate::dialer::Site;
 use crate::procedures::copy_back;
+use crate::queues::LETTERS;
 use crate::transactions::{Place, TABLE};
+use crate::view::{SCHEMAS_TOPIC, partitions_of};
 
 /// About how often the command waits.
 const AWAITS: u32 = 110;
@@ -97,7 +100,19 @@ impl Operator {
 
     /// A partition may be refused only after other writes to the source, or if records since the stop may be gone.
     /// The operator then goes on with the compacted topic alone. Returns true if that one is refused, too.
-    fn follow_refusal(&mut self, sites: &Sites<'_>, ways: &[Way], result: &CopiedBack) -> Outcome<bool> {
+    fn follow_refusal(&mut self, sites: &mut Sites<'_>, ways: &[Way], result: &CopiedBack) -> Outcome<bool> {
+        let blocking = Vec::from_iter(result.findings.iter().filter(|it| it.severity == Severity::Blocking));
+        if blocking.iter().any(|it| it.hint.contains(OWNED_KEY)) {
+            sites.perform(self.source, |actor| {
+                actor.configure(SCHEMAS_TOPIC, (OWNED_KEY, "false"))
+            })?;
+        }
+        if blocking.iter().any(|it| it.subject.contains(LETTERS)) {
+            ensure(self.has_late_letters(sites), "LIVE", || {
+                format!("{LETTERS} is refused without a reason: {result:?}")
+            })?;
+            self.topics = "events|table|_schemas";
+        }
         for &Way {
             place,
             stop,
@@ -105,11 +120,7 @@ impl Operator {
         } in ways
         {
             let subject = format!("partition {}-{}", place.topic(), place.index());
-            if !result
-                .findings
-                .iter()
-                .any(|it| it.subject == subject && it.severity == Severity::Blocking)
-            {
+            if !blocking.iter().any(|it| it.subject == subject) {
                 continue;
             }
             let is_deleted = sites.start(self.site, place).max(sites.start(self.source, place)) > stop;
@@ -124,6 +135,18 @@ impl Operator {
             self.topics = TABLE;
         }
         Ok(false)
+    }
+
+    /// Whether the source has written dead letters after the stop, for records whose locks have expired there.
+    fn has_late_letters(&self, sites: &Sites<'_>) -> bool {
+        let (image, ids) = (
+            sites.image(self.site),
+            partitions_of(&sites.image(self.source), LETTERS),
+        );
+        let stopped = image.topic(LETTERS).and_then(|topic| image.mirror_topic(topic.id));
+        let stop_of = |id: TopicIdPartition| stopped?.stop_offsets.get(usize::try_from(id.partition.0).ok()?);
+        let mut replicas = sites.worlds[self.source].replicas.iter();
+        replicas.any(|it| ids.contains(&it.id) && Some(&it.log_end.0) > stop_of(it.id))
     }
 
     /// The source has the records below `complete`, except for those that compaction may have removed here.

@@ -8,7 +8,7 @@ use coordinator::record::{CommittedOffset, RecordKey};
 use coordinator::transaction::{TransactionMetadata, TransactionState};
 use records::{Batch, Record};
 use tier::proto::Point;
-use types::{Offset, ProducerId, TopicIdPartition};
+use types::{Offset, ProducerId, ProducerIdAndEpoch, TopicIdPartition};
 
 use crate::features::Feature;
 use crate::mirror::{Outcome, Written, ensure, records_of};
@@ -136,23 +136,21 @@ impl World {
             .collect();
         for place in self.places_in(point) {
             let (end, mut open) = (end_in(point, self.id_of(place)), BTreeMap::new());
-            // A transaction from before an undelete is ended by its stored outcome, with a marker of its own epoch.
-            let undeleted = self.registration_of(place).map(|it| it.undelete_epoch);
-            let (mut revived, is_before) = (BTreeSet::new(), |epoch| undeleted.is_none_or(|first| epoch < first));
+            let mut with_records = BTreeSet::new();
             for batch in self
                 .written(place)
                 .batches(Offset::ZERO)
                 .filter(|it| it.header.is_transactional())
             {
-                let (header, state) = (batch.header, states.get(&transaction_of(&batch)));
-                if self.scenario.has(Feature::Undo) && is_before(header.leader_epoch) {
-                    revived.insert((header.producer_id, header.producer_epoch));
-                    continue;
-                }
-                if header.is_control() && revived.contains(&(header.producer_id, header.producer_epoch)) {
-                    open.remove(&header.producer_id);
-                    continue;
-                }
+                // The marker for a stored outcome has the epoch of the records.
+                let (header, own) = (batch.header, (batch.header.producer_id, batch.header.producer_epoch.0));
+                let transaction = if header.is_control() && !with_records.remove(&own) {
+                    transaction_of(&batch)
+                } else {
+                    own
+                };
+                with_records.extend((!header.is_control()).then_some(own));
+                let state = states.get(&transaction);
                 let is_committed = matches!(state, Some(PrepareCommit | CompleteCommit));
                 let fits = match batch.end_transaction_marker().ok().flatten() {
                     marker if header.base_offset >= end => marker.is_some() || !is_committed,
@@ -161,7 +159,7 @@ impl World {
                         is_committed || !marker.committed
                     }
                     None => {
-                        open.insert(header.producer_id, state);
+                        open.insert(header.producer_id, (header.producer_epoch, state));
                         true
                     }
                 };
@@ -169,14 +167,23 @@ impl World {
                     format!("{name} ends {place:?} at {end}, and has {state:?} for {header:?}")
                 })?;
             }
-            let hangs = open
-                .values()
-                .any(|state| matches!(state, None | Some(CompleteCommit | CompleteAbort)));
+            let hangs = open.iter().any(|(id, (epoch, state))| {
+                let stored = self.stored_outcome(place, ProducerIdAndEpoch { id: *id, epoch: *epoch });
+                matches!(state, None | Some(CompleteCommit | CompleteAbort))
+                    && stored != Some(*state == Some(&CompleteCommit))
+            });
             ensure(!hangs, "POINT-1", || {
                 format!("{name} ends {place:?} at {end}, where nothing will end {open:?}")
             })?;
         }
         Ok(())
+    }
+
+    /// The outcome with which a leader ends a transaction that was open when the topic was deleted.
+    fn stored_outcome(&self, place: Place, producer: ProducerIdAndEpoch) -> Option<bool> {
+        let image = self.invariants.newest()?;
+        let former = image.predecessors(self.id_of(place).topic_id);
+        former.iter().find_map(|id| image.stored_outcome(*id, producer))
     }
 
     /// No visible transaction has records that are aborted, or that a restore has given up.
