@@ -2,8 +2,8 @@
 //!
 //! - CONN-1: the handler of each request is polled once before the next request is read. So appends keep their order.
 //! - CONN-2: responses are written in the order of the requests.
-//! - CONN-3: at most [`IN_FLIGHT_MAX`] requests are in progress, and only one of them may be a Fetch or a
-//!   ShareFetch. Reading pauses when their total size reaches twice `socket.request.max.bytes`. This limits the memory
+//! - CONN-3: at most [`SHALLOW`] requests are in progress, or 1,024 if the further ones are small Produce requests. Only one
+//!   may be a Fetch or a ShareFetch. Reading pauses when their total size reaches twice `socket.request.max.bytes`. This limits the memory
 //!   for a client that doesn't read its responses.
 //! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. Otherwise it
 //!   could deadlock, because the budget is freed only when earlier requests finish. Produce frees it with its last append,
@@ -38,7 +38,7 @@ use wire::messages::{ApiKey, ApiVersionsRequest, ProduceRequest};
 use wire::{FrameError, RequestHeader, decode_body, decode_header};
 
 use super::dispatcher::Dispatcher;
-use super::in_flight::{Done, InFlight, Started};
+use super::in_flight::{DeepBytes, Done, InFlight, SHALLOW, Started};
 use super::incoming::{Incoming, NoRequest, Received, is};
 use super::outgoing;
 use super::shared_stream::is_closed;
@@ -48,8 +48,6 @@ use crate::clients::{ClientConnection, ClientSoftware};
 use crate::context::ApiRequest;
 use crate::metrics::{ApiLabels, BrokerMetrics};
 
-/// Maximum requests in progress. Java's producer sends up to five at a time.
-const IN_FLIGHT_MAX: usize = 8;
 /// The requests that start while earlier ones wait. Their responses only say whether they have succeeded.
 const STARTED_EARLY: [ApiKey; 4] = [
     ApiKey::Produce,
@@ -74,6 +72,7 @@ pub(super) struct ConnectionSettings {
     pub(super) turns: Arc<Turns>,
     /// The memory that all connections share.
     pub(super) memory: MemoryBudgets,
+    pub(super) deep_bytes: DeepBytes,
 }
 
 /// A client's connection.
@@ -151,8 +150,8 @@ impl Connection {
         W: AsyncWrite + Unpin + Send,
     {
         let mut incoming = Incoming::new(self.settings.request_max_bytes);
-        let mut in_flight = InFlight::default();
-        // The request that waits for all earlier ones (CONN-3, CONN-5, CONN-8).
+        let mut in_flight = InFlight::new(self.settings.deep_bytes.clone());
+        // The request that waits for earlier ones (CONN-3, CONN-5, CONN-8).
         let mut held: Option<Received> = None;
         let mut closing: Option<End> = None;
         let mut last_active = Instant::now();
@@ -178,7 +177,8 @@ impl Connection {
             let has_appended = move || is_appending && pending_append.try_lock().is_ok();
             let request = tokio::select! {
                 done = in_flight.next(has_appended), if !in_flight.is_empty() => {
-                    let Some(done) = done else { continue };
+                    let Some(mut done) = done else { continue };
+                    in_flight.join_ready(&mut done, |started| self.observe(started)).await;
                     if misdirected::is_stuck(done.started.api) && !self.client.address.to_canonical().is_loopback() {
                         closing.get_or_insert(End::Misdirected);
                     }
@@ -196,7 +196,7 @@ impl Connection {
                         return end;
                     }
                     last_active = Instant::now();
-                    match held.take_if(|_| in_flight.is_empty()) {
+                    match held.take_if(|held| may_start(held, &in_flight)) {
                         Some(request) => request,
                         None => continue,
                     }
@@ -236,7 +236,7 @@ impl Connection {
                     continue;
                 }
             };
-            if !in_flight.is_empty() && !STARTED_EARLY.iter().any(|api| is(*api, &request.frame)) {
+            if !may_start(&request, &in_flight) {
                 held = Some(request);
             } else if self.renews_session(&request.frame) {
                 let Some(session) = &mut self.session else { continue };
@@ -260,7 +260,7 @@ impl Connection {
     fn has_room(&self, in_flight: &InFlight) -> bool {
         // A finished response goes first, because the next request may have to wait for its turn.
         !in_flight.has_response()
-            && in_flight.len() < IN_FLIGHT_MAX
+            && in_flight.has_room()
             && in_flight.bytes() < self.settings.request_max_bytes.saturating_mul(2)
     }
 
@@ -284,7 +284,15 @@ impl Connection {
             body: frame,
             client: Arc::clone(&self.client),
         };
-        let (turns, started) = (&self.settings.turns, Started { api, started, bytes });
+        let (turns, started) = (
+            &self.settings.turns,
+            Started {
+                api,
+                started,
+                bytes,
+                is_produce,
+            },
+        );
         if !is_produce && !is_fetch {
             in_flight.start(started, self.dispatcher.dispatch(request), room).await;
             return Ok(());
@@ -345,13 +353,16 @@ impl Connection {
         remember_software(&self.client, header, body);
     }
 
-    /// Writes a response. `holds_requests` says whether later requests keep memory meanwhile.
-    async fn answer<W: AsyncWrite + Unpin>(&self, sink: &mut W, done: Done, holds_requests: bool) -> Result<(), End> {
-        let Started { api, started, .. } = done.started;
+    fn observe(&self, &Started { api, started, .. }: &Started) {
         self.metrics
             .request_seconds
             .get_or_create(&ApiLabels { api })
             .observe(started.elapsed());
+    }
+
+    /// Writes a response. `holds_requests` says whether later requests keep memory meanwhile.
+    async fn answer<W: AsyncWrite + Unpin>(&self, sink: &mut W, done: Done, holds_requests: bool) -> Result<(), End> {
+        self.observe(&done.started);
         let ConnectionSettings { memory, max_idle, .. } = &self.settings;
         let room = self.client.response_room.lock().take();
         let must_yield = |pace: &Pace| {
@@ -400,6 +411,13 @@ impl Connection {
         tracing::info!(%listener, %client_address, connection_id, client_id,
             client_software, client_software_version, %reason, "closing a connection");
     }
+}
+
+/// Whether a request needn't wait for earlier ones (CONN-3, CONN-5).
+fn may_start(request: &Received, in_flight: &InFlight) -> bool {
+    in_flight.is_empty()
+        || is(ApiKey::Produce, &request.frame)
+        || (in_flight.len() < SHALLOW && STARTED_EARLY.iter().any(|api| is(*api, &request.frame)))
 }
 
 /// Whether the client has gone, and can't expect the request to take effect (CONN-11).

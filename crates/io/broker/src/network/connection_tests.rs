@@ -101,6 +101,7 @@ impl Session {
         let (client, server) = duplex(1 << 16);
         let (stop, stopping) = watch::channel(false);
         let settings = ConnectionSettings {
+            deep_bytes: DeepBytes::default(),
             request_max_bytes: 8 << 20,
             max_idle: Duration::from_secs(600),
             turns: Turns::new(rpc::Delays::default()),
@@ -191,6 +192,26 @@ async fn no_more_than_the_limit_are_in_work() {
     session.script.answer(0, Scripted::frame(0));
     assert_eq!(session.next_answer().await, Some(0));
     session.script.until_polled(&(0..9).collect::<Vec<_>>()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_thousand_small_produce_requests_are_in_work_but_few_large_ones() {
+    for (body_bytes, sent, started) in [(0, 1_030, 1_024), (300_000, 12, 8), (100_000, 30, 21)] {
+        let mut session = Session::new();
+        // The ids skip `DELAYED`.
+        let ids = 1_000..1_000 + sent;
+        let requests = ids.flat_map(|id| request(ApiKey::Produce, id, body_bytes));
+        session.takes(&Vec::from_iter(requests)).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let ids = Vec::from_iter(1_000..1_000 + started);
+        assert_eq!(session.script.polled(), ids);
+        for id in ids.iter().rev() {
+            session.script.answer(*id, Scripted::frame(*id));
+        }
+        for id in ids {
+            assert_eq!(session.next_answer().await, Some(id));
+        }
+    }
 }
 
 #[tokio::test]

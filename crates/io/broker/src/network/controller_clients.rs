@@ -20,6 +20,7 @@ use wire::{RequestHeader, ResponseFrame};
 
 use super::connection::{Connection, ConnectionSettings};
 use super::dispatcher::Dispatcher;
+use super::in_flight::DeepBytes;
 use super::turns::Turns;
 use crate::apis::{ApiFault, AuditLog, Handling, dispatch_on_controller};
 use crate::clients::ClientConnection;
@@ -74,6 +75,7 @@ impl ControllerClients {
         });
         let request_max_bytes = REQUEST_BYTES_MAX.min(config.network.socket_request_max_bytes as usize);
         let settings = ConnectionSettings {
+            deep_bytes: DeepBytes::default(),
             request_max_bytes,
             max_idle: config.network.connections_max_idle,
             turns: Turns::new(node.controllers.delays().clone()),

@@ -36,6 +36,7 @@ use super::connection::{Connection, ConnectionSettings, remember_software, stopp
 use super::connection_limits::{CreationRates, connection_limits};
 use super::dispatcher::{BrokerDispatcher, Dispatcher};
 use super::hung_appends::HungAppends;
+use super::in_flight::DeepBytes;
 use super::shared_stream::{SharedStream, is_closed};
 use super::turns::Turns;
 use crate::apis::dispatch;
@@ -86,6 +87,7 @@ impl KafkaServer {
         let network: &NetworkConfig = &broker.config.network;
         let request_max_bytes = network.socket_request_max_bytes as usize;
         let settings = ConnectionSettings {
+            deep_bytes: DeepBytes::default(),
             request_max_bytes,
             max_idle: network.connections_max_idle,
             turns: Turns::new(broker.controllers.delays().clone()),
