@@ -59,6 +59,10 @@ impl BlockingPool {
         }
     }
 
+    pub(crate) fn has_threads(&self) -> bool {
+        matches!(self, Self::Threads(_))
+    }
+
     /// The number of jobs that run on threads now.
     pub(crate) fn running(&self) -> usize {
         match self {

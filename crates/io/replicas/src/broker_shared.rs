@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
-use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use config::{MemoryShare, ServerConfig};
@@ -22,13 +21,12 @@ use crate::metrics::ReplicaMetrics;
 use crate::partition::Activity;
 use crate::refused_topics::RefusedTopics;
 use crate::replication::FollowerSigns;
+use crate::sync_queue::SyncQueue;
 use crate::write_gate::WriteGate;
 
 /// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
 /// scans all partitions instead.
 const PROPOSALS_DEPTH: usize = 16_384;
-/// Capacity of the queue of partitions that wait for an fsync.
-const FLUSHES_DEPTH: usize = 16_384;
 /// Capacity of the queue of file deletions that wait for `file.delete.delay.ms`.
 const DELETIONS_DEPTH: usize = 16_384;
 
@@ -66,8 +64,8 @@ pub struct BrokerShared {
     pub proposals: mpsc::Sender<TopicIdPartition>,
     /// Set when an ISR proposal didn't fit into `proposals`. The ISR reporter then scans all partitions.
     pub proposals_overflowed: AtomicBool,
-    /// Queue of partitions whose log needs an fsync before the next periodic one.
-    pub flushes: mpsc::Sender<FlushRequest>,
+    /// For each data directory: the logs that wait for a commit or a sync.
+    pub(crate) sync_queues: Vec<SyncQueue>,
     /// Files to delete after `file.delete.delay.ms`.
     pub deletions: mpsc::Sender<DeletionTask>,
     /// Notified when a data directory is full. Queued files are then deleted without waiting for
@@ -115,20 +113,10 @@ pub struct Queues {
     pub disk: DiskQueues,
 }
 
-/// The receivers of the queued fsyncs and file deletions.
+/// The receiver of the queued file deletions.
 #[derive(Debug)]
 pub struct DiskQueues {
-    pub(crate) flushes: mpsc::Receiver<FlushRequest>,
     pub(crate) deletions: mpsc::Receiver<DeletionTask>,
-}
-
-/// A request to sync a partition's log.
-#[derive(Debug, Clone, Copy)]
-pub struct FlushRequest {
-    /// The partition whose log needs an fsync.
-    pub partition: TopicIdPartition,
-    /// The maximum delay before the fsync, measured from now.
-    pub within: Duration,
 }
 
 /// Minimum time between two warnings about too many open files or too little memory. Without it, every failed append
@@ -140,7 +128,6 @@ impl BrokerShared {
     #[must_use]
     pub fn new(config: &ServerConfig, clock: Arc<dyn Clock>) -> (Arc<Self>, Queues) {
         let (proposals, proposals_rx) = mpsc::channel(PROPOSALS_DEPTH);
-        let (flushes, flushes_rx) = mpsc::channel(FLUSHES_DEPTH);
         let (deletions, deletions_rx) = mpsc::channel(DELETIONS_DEPTH);
         let shared = Arc::new(Self {
             local: config.node_id,
@@ -157,7 +144,7 @@ impl BrokerShared {
             any_recovery: AtomicBool::new(false),
             proposals,
             proposals_overflowed: AtomicBool::new(false),
-            flushes,
+            sync_queues: config.log_dirs.iter().map(|_| SyncQueue::default()).collect(),
             deletions,
             hurry: Notify::new(),
             lease: SessionLease::default(),
@@ -181,7 +168,6 @@ impl BrokerShared {
         let queues = Queues {
             proposals: proposals_rx,
             disk: DiskQueues {
-                flushes: flushes_rx,
                 deletions: deletions_rx,
             },
         };

@@ -21,6 +21,7 @@ pub mod misdirected;
 mod partition;
 mod refused_topics;
 mod replication;
+mod sync_queue;
 pub mod testing;
 mod write_gate;
 

@@ -87,7 +87,7 @@ impl Budget {
         if !self.is_logged.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 open_log_files = self.files,
-                effect = "the other logs sync and close their file after each append, which is slower",
+                effect = "the other logs open and close their file for each append, which is slower",
                 hint = "raise the limit of open files (ulimit -n)",
                 "more logs are busy than may keep a file open"
             );
@@ -123,6 +123,10 @@ impl Limited {
 }
 
 impl FileSystem for Limited {
+    fn journal_limits(&self) -> Option<journal::Limits> {
+        self.inner.journal_limits()
+    }
+
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let inner = self.opening(path, || self.inner.open(path, mode))?;
         Ok(match &self.rule {

@@ -53,6 +53,8 @@ pub struct FileStat {
     /// When the file was created, in nanoseconds. `None` if the file system doesn't record it. A copy of the file has a
     /// different creation time.
     pub created_ns: Option<u64>,
+    /// A number that each write changes, as far as the file system's clock can tell two writes apart.
+    pub version: u64,
 }
 
 /// An open file with positional reads and writes. It is closed when the last handle is dropped.
@@ -256,6 +258,11 @@ pub trait FileSystem: Debug + Send + Sync {
     /// The disk's error.
     fn file_room(&self, _path: &Path) -> io::Result<FileRoom> {
         Ok(FileRoom::default())
+    }
+
+    /// The size of a log directory's journal. `None` if syncs do nothing, so that a journal would only cost time.
+    fn journal_limits(&self) -> Option<journal::Limits> {
+        Some(journal::Limits::DISK)
     }
 }
 

@@ -19,6 +19,7 @@ mod file_age;
 mod file_names;
 mod file_system;
 mod guarded_file_system;
+mod journal;
 mod log;
 mod log_config;
 mod log_error;
@@ -30,13 +31,14 @@ mod segment;
 mod suspect_segments;
 pub mod testing;
 
+pub use self::journal::{Journal, JournalLink, LogTail};
 pub use atomic_file::{create_dir_durably, read_file, read_text, write_file_atomically};
 pub use backlog::{Backlog, InFlight};
 pub use descriptors::{waiting_for_descriptors, with_file_budget};
 pub use directory::{
     Checkpoint, CheckpointEntry, CheckpointedOffsets, DirectoryError, DirectoryRemoval, Incarnation, KeptNote,
     LogDirectory, MetaProperties, PartitionDirectory, RetiredPartition, ScrubPosition, SeenMetadata, SetAsideLog,
-    SetAsideNote,
+    SetAsideNote, Summaries,
 };
 pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall, STALLED_AFTER};
 pub use file_system::{File, FileLock, FileRoom, FileStat, FileSystem, OpenMode};
@@ -46,7 +48,7 @@ pub use log::{
     PreparedRead, ReadOutcome, ReadRequest, RebuiltIndexes, Retired, SegmentInfo, TailBudget, TimeLookup,
     TruncateOutcome,
 };
-pub use log::{CleaningBacklog, HorizonWrite, RetentionPoint};
+pub use log::{CleaningBacklog, HorizonWrite, LogSummary, RetentionPoint, SummaryTask};
 pub use log::{Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair};
 pub use log_config::{CompactionConfig, LogConfig, Retention};
 pub use log_error::LogError;

@@ -95,6 +95,16 @@ impl Default for LogConfig {
 const COMPACTED_SEGMENT_BYTES_MAX: u32 = 1 << 30;
 
 impl LogConfig {
+    /// The settings of a log whose topic isn't known yet. They delete nothing.
+    #[must_use]
+    pub fn without_retention() -> Self {
+        Self {
+            retention_ms: None,
+            delete: false,
+            ..Self::default()
+        }
+    }
+
     /// The size up to which appends fill a segment, and compaction merges segments.
     pub(crate) fn full_segment_bytes(&self) -> u64 {
         u64::from(match self.compaction {
@@ -119,8 +129,7 @@ impl LogConfig {
         self.flush_messages == Some(1)
     }
 
-    /// The time until a log with this many unsynced records has to be synced. `None` means no deadline: the log waits
-    /// for the periodic sync of all logs.
+    /// The time until a log with this many unsynced records has to be synced. `None` if the topic sets no deadline.
     #[must_use]
     pub fn sync_within(&self, unsynced: i64) -> Option<Duration> {
         if unsynced <= 0 {

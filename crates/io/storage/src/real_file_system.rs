@@ -182,6 +182,10 @@ fn open_file(path: &Path, mode: OpenMode) -> io::Result<fs::File> {
 }
 
 impl FileSystem for RealFileSystem {
+    fn journal_limits(&self) -> Option<journal::Limits> {
+        (!SKIPS_SYNCS.load(Ordering::Relaxed)).then_some(journal::Limits::DISK)
+    }
+
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         Ok(Arc::new(RealFile(open_file(path, mode)?)))
     }
@@ -251,6 +255,7 @@ impl FileSystem for RealFileSystem {
             created_ns: since_epoch(found.created())
                 .and_then(|since| u64::try_from(since.as_nanos()).ok())
                 .filter(|since| *since > 0),
+            version: since_epoch(found.modified()).map_or(0, |since| since.as_nanos() as u64),
         })
     }
 

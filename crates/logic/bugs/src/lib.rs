@@ -184,6 +184,12 @@ pub enum Bug {
     AbandonedStopCountsAsDone,
     /// A repeated copy back ignores what earlier runs have copied, and writes those records again.
     CopyBackForgetsEarlierRuns,
+    /// A truncation leaves the log's entries in the journal, so a replay brings the removed records back.
+    JournalWithoutFence,
+    /// The journal reuses a file although a log hasn't synced its entries.
+    JournalFreedEarly,
+    /// Committed entries count as durable while the sync of the bypassed records before them still runs.
+    AckPastBypass,
 }
 
 impl Bug {

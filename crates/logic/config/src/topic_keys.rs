@@ -35,7 +35,7 @@ pub const TOPIC_KEYS: &[ConfigKey] = keys! {
     "file.delete.delay.ms": Long = "60000", AtLeast(0); ClusterWide Acts;
         "How long the files of a deleted segment stay on disk.";
     "flush.messages": Long = "9223372036854775807", AtLeast(1); ClusterWide Acts;
-        "The number of records after which a log is synced to disk. With 1, an acknowledged record has been synced on every in-sync replica.";
+        "The number of records after which a log is made durable. With 1, an acknowledged record survives a power cut on every in-sync replica.";
     "flush.ms": Long = "9223372036854775807", AtLeast(0); ClusterWide Acts;
         "The longest time between the write of a record and its sync to disk.";
     "follower.replication.throttled.replicas": List = "", ThrottledReplicas; ClusterWide Acts;

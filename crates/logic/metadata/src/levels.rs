@@ -36,7 +36,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
     (
         "0.5",
-        "transactions, offsets, share groups and mirrors that follow an undelete or a rescue, and schema ids that outlast their topic",
+        "transactions, offsets, share groups and mirrors that follow an undelete or a rescue, schema ids that outlast their topic, and the journal",
     ),
 ];
 
@@ -67,6 +67,8 @@ impl Level {
     pub const HOSTS: Self = Self(4);
     /// From this level on, the metadata holds what a recovery needs, such as the predecessors of a topic.
     pub const RECOVERY: Self = Self(5);
+    /// From this level on, acknowledged records may be only in a data directory's journal after a power cut.
+    pub const JOURNAL: Self = Self(5);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

@@ -92,8 +92,14 @@ const OPERATIONS: [Operation; 4] = [
     Operation::SyncData,
     Operation::SyncDir,
 ];
-/// The path fragments that select the files for a disk error: all files, or the topic's, quorum's or groups' logs.
-const PLACES: [&str; 4] = ["", "events-", "__cluster_metadata", "__consumer_offsets"];
+/// The path fragments that select the files for a disk error: all files, or the topic's, quorum's or groups' logs, or the journal.
+const PLACES: [&str; 5] = [
+    "",
+    "events-",
+    "__cluster_metadata",
+    "__consumer_offsets",
+    "klamm.journal",
+];
 
 /// The disk operations at which a process may crash: one for each kind of change.
 const CHANGES: [Operation; 7] = [
@@ -106,7 +112,7 @@ const CHANGES: [Operation; 7] = [
     Operation::SyncDir,
 ];
 /// The path fragments that select the file at which a process crashes: the logs, and the files that describe them.
-const STEPS: [&str; 12] = [
+const STEPS: [&str; 13] = [
     "",
     "events-",
     "__cluster_metadata",
@@ -119,6 +125,7 @@ const STEPS: [&str; 12] = [
     "truncation.pending",
     "delete",
     "klamm.incarnation",
+    "klamm.journal",
 ];
 
 /// The name of a crash at this operation in the run's statistics.

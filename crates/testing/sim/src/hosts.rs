@@ -5,7 +5,7 @@ use std::time::Duration;
 use bugs::Bug;
 use metadata::levels::Release;
 use rand::{Rng, RngCore};
-use storage::testing::MemoryFileSystem;
+use storage::testing::{MemoryFileSystem, Operation, Step};
 use tokio::sync::watch;
 
 use crate::clock::SKEW_MS;
@@ -230,6 +230,21 @@ impl World {
                 host.disk.power_cut(cut_seed);
                 host.boot_id += u64::from(!bugs::is_planted(Bug::EqualBootId));
                 host.dirty = true;
+                if self.scenario.faults.crashes && self.scenario.synced && cut_seed.is_multiple_of(4) {
+                    // The next writes to the topic's logs are those of the journal's replay.
+                    let step = Step {
+                        operation: Operation::Write,
+                        path_part: "events-",
+                        skip: (cut_seed / 4 % 8) as u32,
+                        after: false,
+                    };
+                    host.disk.stop_at(Some(step));
+                    host.crash = Some(Crash {
+                        step,
+                        with_power: true,
+                        again_ms,
+                    });
+                }
             }
             End::Wipe => {
                 host.disk.kill();

@@ -178,6 +178,11 @@ impl BrokerMetrics {
             self.replicas.disk_wait_seconds.clone(),
         );
         registry.register(
+            "klamm_log_unsynced_seconds",
+            "The age of the oldest record that a power cut could take from this broker. NaN below format level 5",
+            self.replicas.unsynced_seconds.clone(),
+        );
+        registry.register(
             "klamm_log_unwritten_bytes",
             "Bytes of records that are only in the page cache",
             self.replicas.unwritten_bytes.clone(),

@@ -81,11 +81,9 @@ impl Scrub {
             if stored.is_some() && !self.is_broker_active() {
                 continue;
             }
-            // Empty logs take turns, because the rate doesn't limit their checks.
+            // The logs take turns, because the rate doesn't limit these checks.
             for partition in replicas.partitions_in_turn(directory, pass) {
-                if partition.gauges().size_bytes == 0 {
-                    replicas.on_disk_of(&partition, Partition::restore_if_empty).await;
-                }
+                replicas.on_disk_of(&partition, Partition::restore_small_files).await;
             }
             self.check_segments(stored.take(), &mut pace).await;
             *self.began.lock() = replicas.shared().clock.now();

@@ -6,16 +6,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use storage::{
-    Checkpoint, CheckpointEntry, DirectoryError, DirectoryHealth, DirectoryRemoval, FileSystem, Log, LogConfig,
-    LogDirectory, LogError, OpenInput, PartitionDirectory,
+    Checkpoint, CheckpointEntry, DirectoryError, DirectoryHealth, DirectoryRemoval, FileSystem, Journal, Log,
+    LogConfig, LogDirectory, LogError, LogSummary, OpenInput, PartitionDirectory,
 };
-use types::{
-    BootId, BrokerEpoch, BrokerId, DirectoryId, Offset, TimestampMs, TopicId, TopicIdPartition, TopicPartition, Uuid,
-};
+use types::{BootId, BrokerEpoch, BrokerId, DirectoryId, Offset, TimestampMs, TopicIdPartition, TopicPartition, Uuid};
 
 use super::listing::Listing;
 use super::unopened::UnopenedLog;
-use super::{FoundLog, LogManagerError, on_threads};
+use super::{FoundLog, LogManagerError, RecoveryThreads, on_threads};
 
 /// The topic name of the metadata log. As in Kafka, its directory sits next to the partition directories.
 const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -34,12 +32,23 @@ pub(crate) struct DataDirectory {
 pub(crate) struct OpenDirectory {
     /// Access to the directory's files.
     pub(crate) directory: LogDirectory,
+    pub(crate) journal: Arc<Journal>,
+    pub(crate) summaries: Mutex<SummaryFile>,
     /// The directory id from `meta.properties`.
     pub(crate) id: DirectoryId,
     /// Tells the volumes apart.
     pub(crate) device: u64,
     /// Directories of deleted partitions that the previous process didn't remove.
     pub(crate) leftovers: Mutex<Vec<DirectoryRemoval>>,
+}
+
+/// The state of the file with the summaries of idle logs.
+#[derive(Debug, Default)]
+pub(crate) struct SummaryFile {
+    /// The number of entries, with the outdated ones. `None` if the file has to be written anew.
+    pub(crate) entries: Option<usize>,
+    /// How often this process has done that.
+    pub(crate) generation: u64,
 }
 
 /// Why a directory can't be opened.
@@ -87,6 +96,8 @@ impl DataDirectory {
             health: directory.health(),
             open: Some(OpenDirectory {
                 device: directory.device()?,
+                journal: directory.open_journal(new_id().as_u64_pair().1)?,
+                summaries: Mutex::default(),
                 directory,
                 id,
                 leftovers,
@@ -155,12 +166,13 @@ struct Checkpoints {
 /// # Errors
 /// A disk error.
 pub(super) fn load(
-    directory: &LogDirectory,
+    open: &OpenDirectory,
     listing: &Listing,
     boot: &BootId,
     now: TimestampMs,
-    threads: usize,
+    threads: RecoveryThreads,
 ) -> Result<LoadedDirectory, LogManagerError> {
+    let directory = &open.directory;
     let incarnation = directory.read_incarnation()?;
     let mut last_end = LastEnd {
         kept_writes: false,
@@ -188,6 +200,10 @@ pub(super) fn load(
         ..LoadedDirectory::default()
     };
     last_end.kept_writes = !loaded.synced_only;
+    if loaded.synced_only {
+        // SUMMARY-3
+        open.summaries.lock().entries = directory.remove_summaries().then_some(0);
+    }
     let read = |checkpoint| {
         let entries = directory.read_checkpoint(checkpoint);
         entries.map(|entries| listing.respell(directory, by_partition(entries)))
@@ -209,8 +225,15 @@ pub(super) fn load(
         }
     }
     places.retain(|place| place.partition.topic.as_str() != METADATA_TOPIC);
-    let logs = on_threads(threads, &places, |place| {
-        open_place(directory, place, &checkpoints, last_end, now)
+    let logs = on_threads(threads.at_start(places.len()), &places, |place| {
+        open_place(
+            open,
+            place,
+            listing.summaries.get(&place.partition),
+            &checkpoints,
+            last_end,
+            now,
+        )
     })?;
     // A partition directory without a topic id is treated as missing, because its files may have been deleted.
     let with_id = listing
@@ -221,12 +244,19 @@ pub(super) fn load(
     let present: HashSet<_> = with_id.map(|place| &place.partition).collect();
     let mut recovered = Vec::new();
     for (place, found) in places.into_iter().zip(logs) {
-        let Some(OpenedPlace { id, remembered, log }) = found else {
+        let Some(OpenedPlace {
+            id,
+            mut remembered,
+            log,
+        }) = found
+        else {
             continue;
         };
         directory.hold_name(&place.partition, id.topic_id);
         let Some(log) = log else {
             recovered.extend(remembered.entry(Checkpoint::RecoveryPoint));
+            // Until the log is replayed, every start must assume a power cut (UNOPENED-2).
+            remembered.input.distrusts_cache |= loaded.synced_only && open.journal.holds_beyond(id, Offset::ZERO);
             // Nothing shows yet whether the log is complete.
             loaded.unclean_partitions.push(id);
             loaded.unopened.push((id, remembered));
@@ -248,6 +278,16 @@ pub(super) fn load(
         };
         loaded.logs.insert(id, found);
     }
+    for (id, partition) in &listing.unmade {
+        let mut remembered = checkpoints.remembered(partition, last_end, now);
+        remembered.input.distrusts_cache = true;
+        if !loaded.logs.contains_key(id) && !loaded.unopened.iter().any(|(other, _)| other == id) {
+            loaded.unclean_partitions.push(*id);
+            loaded.unopened.push((*id, remembered));
+        }
+    }
+    let unopened: HashSet<_> = loaded.unopened.iter().map(|(id, _)| *id).collect();
+    open.journal.fence_unclaimed(|id| unopened.contains(&id))?;
     if !loaded.synced_only {
         let lost = if last_end.clean {
             checkpoints.lost_since_clean_shutdown(&recovered)
@@ -296,8 +336,9 @@ struct OpenedPlace {
 
 /// Opens one partition's log. Returns `None` if the log has no topic id.
 fn open_place(
-    directory: &LogDirectory,
+    open: &OpenDirectory,
     place: &PartitionDirectory,
+    summary: Option<&LogSummary>,
     checkpoints: &Checkpoints,
     last_end: LastEnd,
     now: TimestampMs,
@@ -307,7 +348,11 @@ fn open_place(
         return Ok(None);
     };
     let remembered = checkpoints.remembered(&place.partition, last_end, now);
-    let log = match open_log(directory, place, topic_id, &remembered) {
+    let id = TopicIdPartition {
+        topic_id,
+        partition: place.partition.partition,
+    };
+    let log = match open_log(open, place, summary, id, &remembered) {
         Err(error) if error.is_passing() => {
             logging::warn!(
                 path = %place.path.display(),
@@ -319,26 +364,30 @@ fn open_place(
         }
         log => Some(Box::new(log?)),
     };
-    let id = TopicIdPartition {
-        topic_id,
-        partition: place.partition.partition,
-    };
     Ok(Some(OpenedPlace { id, remembered, log }))
 }
 
 fn open_log(
-    directory: &LogDirectory,
+    open: &OpenDirectory,
     place: &PartitionDirectory,
-    topic_id: TopicId,
+    summary: Option<&LogSummary>,
+    id: TopicIdPartition,
     remembered: &UnopenedLog,
 ) -> Result<Log, LogError> {
-    let keep = LogConfig {
-        retention_ms: None,
-        delete: false,
-        ..LogConfig::default()
+    let (files, input) = (|| open.directory.shared_file_system(), remembered.input);
+    let link = || Some(open.journal.link(id, place.partition.topic.clone()));
+    let summarised = summary.map(|summary| Log::from_summary(files(), &place.path, summary, input, link()));
+    let mut log = match summarised.transpose()?.flatten() {
+        Some(log) => log,
+        None => Log::open_existing(
+            files(),
+            &place.path,
+            id.topic_id,
+            LogConfig::without_retention(),
+            input,
+            link(),
+        )?,
     };
-    let files = directory.shared_file_system();
-    let mut log = Log::open_existing(files, &place.path, topic_id, keep, remembered.input)?;
     if let Some(cleaned) = remembered.cleaned {
         log.set_first_dirty_offset(cleaned);
     }

@@ -68,6 +68,7 @@ impl LogManager {
             self.forget_set_aside(&log.path);
         }
         directory.sync_names()?;
+        self.journal(at)?.erase();
         Ok(removals)
     }
 }

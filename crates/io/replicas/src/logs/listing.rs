@@ -3,10 +3,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use storage::{DirectoryError, LogDirectory, PartitionDirectory};
-use types::{Offset, TopicName, TopicPartition};
+use storage::{DirectoryError, LogDirectory, LogSummary, PartitionDirectory};
+use types::{Offset, TopicIdPartition, TopicName, TopicPartition};
 
-use super::on_threads;
+use super::data_directory::OpenDirectory;
+use super::{RecoveryThreads, on_threads};
 
 /// The partitions of one data directory.
 #[derive(Debug, Default)]
@@ -15,24 +16,51 @@ pub(super) struct Listing {
     pub(super) regular: Vec<PartitionDirectory>,
     /// The names of the others. Startup may rename or change them, so each step reads them again.
     irregular: Vec<String>,
+    /// The current summaries of regular directories.
+    pub(super) summaries: HashMap<TopicPartition, LogSummary>,
+    /// The logs that only the journal has, because the disk is too full for their directory.
+    pub(super) unmade: Vec<(TopicIdPartition, TopicPartition)>,
+}
+
+enum Kind {
+    Regular(Option<LogSummary>),
+    Irregular,
 }
 
 impl Listing {
-    /// Lists the partitions on `threads` threads.
-    pub(super) fn read(directory: &LogDirectory, threads: usize) -> Result<Self, DirectoryError> {
-        let names = directory.names()?;
-        let places = on_threads(threads, &names, |name| {
+    /// Lists the partitions. Of those with a current summary, no file is read.
+    pub(super) fn read(open: &OpenDirectory, threads: RecoveryThreads) -> Result<Self, DirectoryError> {
+        let directory = &open.directory;
+        let (names, summaries) = (directory.names()?, directory.summaries());
+        open.summaries.lock().entries = summaries.entries;
+        let places = on_threads(threads.at_start(names.len()), &names, |name| {
+            let summary = summaries.get(name);
+            if let Some(place) = summary.and_then(|summary| directory.summarised_partition(name, summary)) {
+                return Ok(Some((place, Kind::Regular(summary.cloned()))));
+            }
             let Some(place) = directory.partition_named(name)? else {
                 return Ok(None);
             };
             let is_regular = place.topic_id.is_some() && !directory.is_left(&place.partition)?;
-            Ok::<_, DirectoryError>(Some((place, is_regular)))
+            Ok::<_, DirectoryError>(Some((
+                place,
+                if is_regular {
+                    Kind::Regular(None)
+                } else {
+                    Kind::Irregular
+                },
+            )))
         })?;
         let mut listing = Self::default();
         for (name, place) in names.into_iter().zip(places) {
             match place {
-                Some((place, true)) => listing.regular.push(place),
-                Some((_, false)) => listing.irregular.push(name),
+                Some((place, Kind::Regular(summary))) => {
+                    listing
+                        .summaries
+                        .extend(summary.map(|it| (place.partition.clone(), it)));
+                    listing.regular.push(place);
+                }
+                Some((_, Kind::Irregular)) => listing.irregular.push(name),
                 None => {}
             }
         }

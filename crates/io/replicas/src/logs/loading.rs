@@ -36,8 +36,10 @@ impl LogManager {
     ) -> Result<FoundLogs, LogManagerError> {
         self.find_set_aside()?;
         let mut listings: Vec<Listing> = self.directories.iter().map(|_| Listing::default()).collect();
-        self.in_each(|at, directory, _| {
-            listings[at] = Listing::read(directory, threads.logs())?;
+        self.in_each(|at, _, _| {
+            let unmade = self.recreate_new_logs(at, boot)?;
+            listings[at] = Listing::read(self.online(at)?, threads)?;
+            listings[at].unmade = unmade;
             Ok(())
         })?;
         self.settle_moves(&listings)?;
@@ -46,9 +48,7 @@ impl LogManager {
         let at_a_time = threads.directories(self.directories.len());
         let Ok(mut directories) = on_threads(at_a_time, &listed, |(data, listing)| {
             let open = data.online();
-            Ok::<_, Infallible>(
-                open.map(|open| data_directory::load(&open.directory, listing, boot, now, threads.logs())),
-            )
+            Ok::<_, Infallible>(open.map(|open| data_directory::load(open, listing, boot, now, threads)))
         });
         let mut found = FoundLogs::default();
         let mut epochs = Vec::new();

@@ -32,7 +32,7 @@ use types::{
     TopicPartition, Uuid,
 };
 
-use super::data_directory::{DataDirectory, UseError};
+use super::data_directory::{DataDirectory, OpenDirectory, UseError};
 use super::log_manager_error::LogManagerError;
 use super::set_aside::SetAsideLogs;
 use super::unopened::UnopenedLog;
@@ -288,9 +288,14 @@ impl LogManager {
         let (input, cleaned) = self.input_of(at, id, now);
         let path = directory.partition_path(partition);
         if !self.is_unopened(at, id) {
+            // The removal of an earlier replica may have failed.
+            self.journal(at)?.release(&[(id, partition)])?;
             self.clear_place(at, partition, Some(id.topic_id))?;
         }
-        let mut log = Log::open(directory.shared_file_system(), &path, id.topic_id, config, input)?;
+        let (files, journal) = (directory.shared_file_system(), self.journal(at)?);
+        journal.store_fences()?;
+        let link = journal.link(id, partition.topic.clone());
+        let mut log = Log::open_with(files, &path, id.topic_id, config, input, Some(link))?;
         if let Some(cleaned) = cleaned {
             log.set_first_dirty_offset(cleaned);
         }
@@ -306,6 +311,11 @@ impl LogManager {
         }
     }
 
+    /// The partition count of directory `at`.
+    pub(crate) fn log_count(&self, at: usize) -> usize {
+        self.partitions.lock().get(at).copied().unwrap_or(0)
+    }
+
     /// Decrements the partition count of directory `at`.
     pub(crate) fn forget(&self, at: usize) {
         if let Some(count) = self.partitions.lock().get_mut(at) {
@@ -314,9 +324,12 @@ impl LogManager {
     }
 
     pub(super) fn open_directory(&self, at: usize) -> Result<&LogDirectory, LogManagerError> {
+        Ok(&self.online(at)?.directory)
+    }
+
+    pub(crate) fn online(&self, at: usize) -> Result<&OpenDirectory, LogManagerError> {
         let data = &self.directories[at];
-        let open = data.online().ok_or_else(|| data.unusable("it holds the partition"))?;
-        Ok(&open.directory)
+        data.online().ok_or_else(|| data.unusable("it holds the partition"))
     }
 
     /// Renames the directories of deleted partitions. The caller runs the returned tasks to delete the files.
@@ -328,7 +341,7 @@ impl LogManager {
         at: usize,
         partitions: &[(TopicPartition, TopicId)],
     ) -> Result<Vec<RetiredPartition>, LogManagerError> {
-        let awaited = self.awaits_rewriting(at);
+        let (awaited, mut leaving) = (self.awaits_rewriting(at), Vec::new());
         for (name, topic_id) in partitions {
             self.forget(at);
             let id = TopicIdPartition {
@@ -336,7 +349,10 @@ impl LogManager {
                 partition: name.partition,
             };
             self.unopened.lock().remove(&(id, at));
+            leaving.push((id, name));
         }
+        self.journal(at)?.release(&leaving)?;
+        self.journal(at)?.erase();
         let names: Vec<(&TopicPartition, Uuid)> = partitions.iter().map(|(name, id)| (name, id.0)).collect();
         let retired = self.open_directory(at)?.retire_partitions(&names)?;
         if awaited && retired.iter().all(Result::is_ok) {

@@ -3,6 +3,7 @@
 //! Start with `log_manager`, the counterpart of Kafka's `LogManager`. `data_directory` holds one directory.
 
 mod data_directory;
+mod journals;
 mod kept;
 mod listing;
 mod loading;

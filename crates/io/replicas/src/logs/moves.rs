@@ -38,6 +38,7 @@ impl LogManager {
     ) -> Result<(Arc<dyn FileSystem>, PathBuf), LogManagerError> {
         let directory = self.open_directory(at)?;
         self.check_name(at, partition, topic_id)?;
+        self.journal(at)?.store_fences()?;
         let file_system = directory.shared_file_system();
         let place = directory.partition_path(partition);
         // A power cut may have left the directory of a new log here, without its topic id.

@@ -5,6 +5,9 @@ use std::thread;
 
 use parking_lot::Mutex;
 
+const MANY_LOGS: usize = 1_000;
+const THREADS_FOR_MANY: usize = 16;
+
 /// How many threads work on the logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecoveryThreads {
@@ -20,6 +23,15 @@ impl RecoveryThreads {
         match self {
             Self::Caller => 1,
             Self::PerDirectory(_) => directories,
+        }
+    }
+
+    /// How many of a directory's `logs` a start opens at a time. Many small logs mostly wait for the disk, so they get more threads,
+    /// unless the setting asks for one.
+    pub(crate) fn at_start(self, logs: usize) -> usize {
+        match self.logs() {
+            threads @ 2.. if logs >= MANY_LOGS => threads.max(THREADS_FOR_MANY),
+            threads => threads,
         }
     }
 

@@ -55,11 +55,7 @@ impl LogManager {
             .topic_id_in(&log.path)?
             .or(log.note.topic_id)
             .unwrap_or(TopicId(Uuid::max()));
-        let keep = LogConfig {
-            retention_ms: None,
-            delete: false,
-            ..LogConfig::default()
-        };
+        let keep = LogConfig::without_retention();
         Ok(Log::open(
             directory.shared_file_system(),
             &log.path,

@@ -52,15 +52,17 @@ impl LogManager {
     /// # Errors
     /// A disk error. Some of the logs may be set aside.
     pub fn set_aside(&self, at: usize, notes: Vec<SetAsideNote>) -> Result<(), LogManagerError> {
-        let awaited = self.awaits_rewriting(at);
+        let (awaited, mut leaving) = (self.awaits_rewriting(at), Vec::new());
         for note in &notes {
             self.forget(at);
             if let Some(topic_id) = note.topic_id {
                 let partition = note.partition.partition;
                 let id = TopicIdPartition { topic_id, partition };
                 self.unopened.lock().remove(&(id, at));
+                leaving.push((id, &note.partition));
             }
         }
+        self.journal(at)?.release(&leaving)?;
         let directory = self.open_directory(at)?;
         notes.iter().for_each(|note| directory.release_name(&note.partition));
         let with_path = |note: SetAsideNote| (directory.partition_path(&note.partition), note);

@@ -43,7 +43,10 @@ impl LogManager {
         );
         let (at, path) = (left.directory, left.log.directory().to_owned());
         let note = left.into_note(id, "another log directory has a newer log of the partition");
-        if let Err(error) = self.set_paths_aside(at, vec![(path, note)]) {
+        let released = self
+            .journal(at)
+            .and_then(|it| Ok(it.release(&[(id, &note.partition)])?));
+        if let Err(error) = released.and_then(|()| self.set_paths_aside(at, vec![(path, note)])) {
             logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
         }
         kept

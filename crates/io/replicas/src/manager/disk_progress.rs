@@ -58,6 +58,7 @@ async fn watch(replicas: Arc<ReplicaManager>) {
             stalled += i64::from(health.is_stalled());
             unwritten_bytes += health.backlog().bytes();
         }
+        shared.metrics.unsynced_seconds.set(unsynced_seconds(&replicas));
         shared.findings.set(FindingKind::ResourceScarce, "disks", findings);
         shared.metrics.stalled_log_directories.set(stalled);
         shared.metrics.unwritten_bytes.set(unwritten_bytes.cast_signed());
@@ -66,6 +67,19 @@ async fn watch(replicas: Arc<ReplicaManager>) {
             .disk_wait_seconds
             .set(logs.without_progress().as_secs_f64());
     }
+}
+
+/// The age of the oldest record that a power cut could take. Only the committer knows it, so it is NaN without a journal.
+fn unsynced_seconds(replicas: &ReplicaManager) -> f64 {
+    let mut oldest = Duration::ZERO;
+    for (at, queue) in replicas.shared.sync_queues.iter().enumerate() {
+        match replicas.logs.journal(at) {
+            Ok(journal) if !journal.is_enabled() => return f64::NAN,
+            Ok(_) => oldest = oldest.max(queue.longest_wait()),
+            Err(_) => {}
+        }
+    }
+    oldest.as_secs_f64()
 }
 
 fn on_stall_changed(health: &DirectoryHealth) {

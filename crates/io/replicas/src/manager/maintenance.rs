@@ -18,10 +18,8 @@ use types::TopicName;
 
 use super::ReplicaManager;
 use super::idle_producers::remove_idle_producers;
-use super::requested_syncs::flush_on_demand;
 use super::retention::{check_retention, continue_deletions};
 use super::sync_turns::SyncTurns;
-use crate::broker_shared::FlushRequest;
 use crate::logs::on_threads;
 
 /// Number of checks for lagging replicas per `replica.lag.time.max.ms`. The next two constants bound the interval.
@@ -42,13 +40,7 @@ const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
 const CHECKPOINTS_RENEWAL: Duration = Duration::from_secs(60 * 60);
 
 /// Starts the maintenance tasks. They run until the async runtime shuts down.
-pub(crate) fn start(
-    replicas: &Arc<ReplicaManager>,
-    config: &ServerConfig,
-    flushes: mpsc::Receiver<FlushRequest>,
-    deletions: mpsc::Receiver<DeletionTask>,
-) {
-    tokio::spawn(flush_on_demand(Arc::clone(replicas), flushes));
+pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, deletions: mpsc::Receiver<DeletionTask>) {
     tokio::spawn(delete_files(Arc::clone(replicas), deletions));
     let log = config.log;
     let period = config.replication.replica_lag_time_max / LAG_CHECKS;
@@ -67,6 +59,9 @@ pub(crate) fn start(
         });
         blocking_every(at, SYNC_ROUND, replicas, move |replicas, _| {
             replicas.logs().forget_vanished(at)
+        });
+        blocking_every(at, SYNC_ROUND, replicas, move |replicas, round| {
+            replicas.summarise_in_turn(at, round);
         });
         // A rebuild may take long, so it doesn't share a task with the syncs.
         blocking_every(at, SYNC_ROUND, replicas, move |replicas, _| {
@@ -112,14 +107,18 @@ pub(crate) fn start(
     }
 }
 
-/// Syncs the busy logs of a directory, and frees what they no longer need.
+/// Syncs the busy logs of a directory, and frees what they no longer need, also in the journal.
 fn sync_round(replicas: &ReplicaManager, directory: usize, round: usize, turns: &mut SyncTurns) {
     // Idle replicas take turns. This change of their state also makes them busy if a read has left work behind.
     for partition in replicas.partitions_in_turn(directory, round) {
         partition.renew_retention_point();
     }
     let busy = || replicas.busy_partitions().filter(|busy| busy.directory() == directory);
-    let due = turns.select(round, busy().filter_map(|busy| Some((busy.id(), busy.sync_need()?))));
+    let mut due = turns.select(round, busy().filter_map(|busy| Some((busy.id(), busy.sync_need()?))));
+    let Ok(journal) = replicas.logs().journal(directory) else {
+        return;
+    };
+    due.append(&mut journal.begin_round());
     let threads = (due.len() / SYNCS_PER_THREAD).clamp(1, SYNC_THREADS_MAX);
     let threads = replicas.pool().recovery_threads(threads).logs();
     // A long round holds only ids, so that it keeps no removed replica's files open.
@@ -137,6 +136,8 @@ fn sync_round(replicas: &ReplicaManager, directory: usize, round: usize, turns: 
         partition.renew_retention_point();
         Ok(())
     });
+    // The same holds for these errors.
+    let _ = journal.free();
 }
 
 /// Stores the position of each new metadata image in a directory. The replicas don't wait for this write, because a slow

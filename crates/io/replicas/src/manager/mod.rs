@@ -5,6 +5,7 @@
 
 mod checkpoints;
 mod cleaner;
+mod committer;
 mod creation;
 mod directories;
 mod directory_watch;
@@ -22,7 +23,6 @@ mod moves;
 mod postponed;
 mod removal;
 mod replica_manager;
-mod requested_syncs;
 mod rescue;
 mod retention;
 mod role_news;
@@ -31,6 +31,7 @@ mod set_aside;
 mod shutdown;
 #[cfg(test)]
 mod slow_disk_tests;
+mod summaries;
 mod sync_turns;
 mod tasks;
 mod tiered_recovery;

@@ -367,11 +367,15 @@ impl ReplicaManager {
         let work = move || {
             let replicas = Arc::clone(&taking.replicas);
             let _taking = replicas.moves.taking_place.lock();
-            let place = NewDirectory {
-                directory: taking.moving.to,
-                health: Arc::clone(replicas.logs.health(taking.moving.to)),
-            };
-            let moved = taking.moving.partition.relocate(&mut copy, place, &taking);
+            let journal = replicas.logs.journal(taking.moving.to);
+            let moved = journal.map_err(RelocationError::Place).and_then(|journal| {
+                let place = NewDirectory {
+                    directory: taking.moving.to,
+                    health: Arc::clone(replicas.logs.health(taking.moving.to)),
+                    journal: Arc::clone(journal),
+                };
+                taking.moving.partition.relocate(&mut copy, place, &taking)
+            });
             (copy, moved)
         };
         let moved = self.pool_of(moving.to).run(work);

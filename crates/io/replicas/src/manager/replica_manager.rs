@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use config::BrokerDefaults;
+use metadata::levels::Level;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use parking_lot::{Mutex, RwLock};
 use storage::{CheckpointEntry, SeenMetadata};
@@ -259,6 +260,9 @@ impl ReplicaManager {
             self.partitions()
                 .iter()
                 .for_each(|partition| partition.on_producer_ids_moved(image.next_producer_id()));
+        }
+        if image.level() >= Level::JOURNAL {
+            self.logs.enable_journals();
         }
         warn_of_ignored(self.shared.local, self.defaults(), image, delta);
         let configs = self.configs(image);

@@ -43,6 +43,8 @@ impl ReplicaManager {
     fn close_directory(&self, directory: usize, threads: usize) -> Result<(), LogManagerError> {
         on_threads(threads, &self.partitions_in(directory), |partition| partition.close())?;
         self.write_checkpoints(directory)?;
+        let has_summaries = self.has_summaries(directory);
+        self.logs.journal(directory)?.close()?;
         let seen = *self.seen.borrow();
         if let Some(seen) = seen {
             self.logs.write_seen_metadata(directory, seen);
@@ -56,7 +58,11 @@ impl ReplicaManager {
             );
             return Ok(());
         }
-        self.logs.write_clean_shutdown(directory, self.shared.broker_epoch())
+        self.logs.write_clean_shutdown(directory, self.shared.broker_epoch())?;
+        if has_summaries {
+            self.summarise_closed(directory, threads);
+        }
+        Ok(())
     }
 }
 

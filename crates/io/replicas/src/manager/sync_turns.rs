@@ -3,7 +3,8 @@
 //! A sync of a few bytes costs the disk as many operations as a large one. So slowly written logs take turns.
 //!
 //! SYNC-1: a log with unsynced records is synced within [`ROUNDS_MAX`] rounds. It waits only if that doesn't lengthen its
-//! recovery, and if its topic's `flush.messages` and `flush.ms` allow it.
+//! recovery, and if its topic's `flush.messages` and `flush.ms` allow it. If the journal has those records, the sync is
+//! only a checkpoint, and may wait for [`JOURNALED_ROUNDS`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +16,8 @@ use crate::partition::SyncNeed;
 const TURNS_MIN: usize = 64;
 /// Linux writes dirty pages back after about 30 s by itself. A much longer wait would save the disk little.
 const ROUNDS_MAX: usize = 8;
+/// Five minutes, after which the journal demands the checkpoint.
+const JOURNALED_ROUNDS: usize = 60;
 
 /// The logs of a directory that wait for their sync.
 #[derive(Debug, Default)]
@@ -31,19 +34,26 @@ impl SyncTurns {
         unsynced: impl Iterator<Item = (TopicIdPartition, SyncNeed)>,
     ) -> BTreeSet<TopicIdPartition> {
         let (mut due, mut waiting, mut lacks_files) = (BTreeSet::new(), Vec::new(), false);
+        let mut shares = 0_usize;
         for (id, need) in unsynced {
             lacks_files |= need == SyncNeed::LacksFile;
-            if need == SyncNeed::InTurn {
-                waiting.push((self.since.get(&id).copied().unwrap_or(round), id));
-            } else {
-                due.insert(id);
-            }
+            let rounds = match need {
+                SyncNeed::InTurn => ROUNDS_MAX,
+                SyncNeed::Journaled => JOURNALED_ROUNDS,
+                SyncNeed::Now | SyncNeed::LacksFile => {
+                    due.insert(id);
+                    continue;
+                }
+            };
+            let since = self.since.get(&id).copied().unwrap_or(round);
+            waiting.push((since + rounds, id, since));
+            shares += (ROUNDS_MAX * JOURNALED_ROUNDS) / rounds;
         }
         waiting.sort_unstable();
-        let turns = waiting.len().div_ceil(ROUNDS_MAX).max(TURNS_MIN);
+        let turns = shares.div_ceil(ROUNDS_MAX * JOURNALED_ROUNDS).max(TURNS_MIN);
         self.since.clear();
-        for (place, (since, id)) in waiting.into_iter().enumerate() {
-            if lacks_files || place < turns || round + 1 >= since + ROUNDS_MAX {
+        for (place, (deadline, id, since)) in waiting.into_iter().enumerate() {
+            if lacks_files || place < turns || round + 1 >= deadline {
                 due.insert(id);
             } else {
                 self.since.insert(id, since);
@@ -81,6 +91,12 @@ mod tests {
                 assert!(slow(logs).all(|(id, _)| cycle.iter().any(|due| due.contains(&id))));
             }
         }
+    }
+
+    #[test]
+    fn journaled_logs_share_five_minutes() {
+        let journaled = (0..6_000).map(|index| (id(index), SyncNeed::Journaled));
+        assert_eq!(SyncTurns::default().select(0, journaled).len(), 100);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use config::ServerConfig;
 
-use super::{ReplicaManager, cleaner, directory_watch, disk_progress, kept_logs, maintenance, moved_logs};
+use super::{ReplicaManager, cleaner, committer, directory_watch, disk_progress, kept_logs, maintenance, moved_logs};
 use crate::broker_shared::DiskQueues;
 use crate::fault::FaultSink;
 use crate::healing;
@@ -14,10 +14,11 @@ impl ReplicaManager {
     pub fn start_tasks(self: &Arc<Self>, config: &ServerConfig, faults: FaultSink, queues: DiskQueues) {
         directory_watch::start(self, faults);
         disk_progress::start(self);
+        committer::start(self);
         cleaner::start(self, config);
         healing::start(self, config);
         tokio::spawn(moved_logs::run(Arc::clone(self)));
         tokio::spawn(kept_logs::run(Arc::clone(self)));
-        maintenance::start(self, config, queues.flushes, queues.deletions);
+        maintenance::start(self, config, queues.deletions);
     }
 }

@@ -47,6 +47,8 @@ pub struct ReplicaMetrics {
     pub stalled_log_directories: Gauge,
     /// The longest time for which a running write or sync has seen no progress of its disk.
     pub disk_wait_seconds: Gauge<f64, AtomicU64>,
+    /// The age of the oldest record that a power cut could take.
+    pub unsynced_seconds: Gauge<f64, AtomicU64>,
     /// Bytes of records that are only in the page cache.
     pub unwritten_bytes: Gauge,
     /// The unwritten bytes at which appends wait.

@@ -4,7 +4,6 @@
 //! without the lock. The lock is then taken again to record the batch as written.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use bytes::Bytes;
 use partition::producer_state::{ProducerEntry, SequenceError};
@@ -15,6 +14,7 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 use types::{ErrorCode, LeaderEpoch, Offset, ProducerIdAndEpoch, TimestampMs, TransactionMarker};
 
+use super::flush::SyncDue;
 use super::leader_side::FollowSlot;
 use super::partition::{Partition, Role, State};
 use super::wakes::{Wait, Waiter, Wakes};
@@ -347,7 +347,7 @@ impl State {
         Some(wakes)
     }
 
-    fn on_appended(&mut self, acks: Acks, decided: &Decided) -> Option<(Appended, Wakes, Option<Duration>)> {
+    fn on_appended(&mut self, acks: Acks, decided: &Decided) -> Option<(Appended, Wakes, Option<SyncDue>)> {
         let wakes = self.on_log_grown()?;
         let log_end = self.log.log_end_offset();
         let wait = self.wait_if(acks, log_end);

@@ -54,10 +54,10 @@ impl Partition {
         filled.map(|segment| segment.base_offset).collect()
     }
 
-    /// Restores the files of an empty log, which has no segment that a check could miss. Blocks on the disk.
-    pub(crate) fn restore_if_empty(&self) {
+    /// Restores what no check of a segment would miss: the topic id, and the files of an empty log. Blocks on the disk.
+    pub(crate) fn restore_small_files(&self) {
         let now = self.shared.clock.now();
-        if let Err(error) = self.with_log(|log| log.restore_if_empty(now)) {
+        if let Err(error) = self.with_log(|log| log.restore_if_empty(now).and_then(|()| log.restore_topic_id())) {
             self.report_fault(&error);
         }
     }

@@ -1,20 +1,32 @@
 //! Syncing a partition's log (fsync). The sync runs without the partition's lock, which is taken afterwards to note the
 //! result.
 
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
 use std::time::Duration;
 
-use storage::{Checkpoint, FlushTask, Log};
+use storage::{Checkpoint, FlushTask, Log, LogSummary, LogTail};
 use types::Offset;
 
 use super::LogOffsets;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
-use crate::broker_shared::FlushRequest;
+use super::writer::WAIT_IN_PLACE;
+
+/// With a journal, every record is committed within this time. Without one, the periodic sync takes up to 40 s.
+const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A log with records that have to become durable.
+#[derive(Debug)]
+pub(super) struct SyncDue {
+    within: Duration,
+    tail: Arc<LogTail>,
+}
 
 /// How urgently a log with unsynced records needs the periodic sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SyncNeed {
+    /// The journal has its new records.
+    Journaled,
     /// It has few new bytes, and can wait for its turn.
     InTurn,
     /// Its topic asks for the sync, or its recovery would grow.
@@ -24,27 +36,13 @@ pub(crate) enum SyncNeed {
 }
 
 impl Partition {
-    /// Schedules an fsync of the log within the given time (`flush.messages`, `flush.ms`). If the queue is full, the
-    /// periodic sync handles the log instead.
-    pub(super) fn request_flush(&self, within: Option<Duration>) {
-        let Some(within) = within else { return };
-        // One `flush.ms` timer per partition is enough, because its fsync covers all records appended before it fires.
-        let is_timed = !within.is_zero();
-        if is_timed && self.flush_timed.swap(true, Ordering::AcqRel) {
-            return;
+    /// Asks the directory's committer to make the log durable.
+    pub(super) fn request_flush(&self, due: Option<SyncDue>) {
+        if let Some(SyncDue { within, tail }) = due
+            && let Some(queue) = self.shared.sync_queues.get(self.directory())
+        {
+            queue.push(self.id, tail, within);
         }
-        let request = FlushRequest {
-            partition: self.id,
-            within,
-        };
-        if self.shared.flushes.try_send(request).is_err() && is_timed {
-            self.end_flush_timer();
-        }
-    }
-
-    /// Marks the `flush.ms` timer as ended, so that the next append starts a new one.
-    pub(crate) fn end_flush_timer(&self) {
-        self.flush_timed.store(false, Ordering::Release);
     }
 
     /// Syncs the log and returns the offset up to which it is synced. Blocks on the disk.
@@ -78,9 +76,15 @@ impl Partition {
 
     /// Acknowledges the offset up to which the log is synced. A leader counts this offset toward the high watermark. A
     /// follower sends this offset to the leader.
-    pub(super) fn count_synced_end(&self) {
+    pub(crate) fn count_synced_end(&self) {
         let wakes = self.lock().on_synced();
         self.run(wakes);
+    }
+
+    /// Like [`Self::count_synced_end`]. Returns false instead of waiting for a lock that is held during disk work.
+    pub(crate) fn try_count_synced_end(&self) -> bool {
+        let wakes = self.try_lock_for(WAIT_IN_PLACE).map(|mut state| state.on_synced());
+        wakes.map(|wakes| self.run(wakes)).is_some()
     }
 
     /// Stops all file access in the partition's directory, which is about to be renamed. The replica is already out of
@@ -93,11 +97,11 @@ impl Partition {
         end.run();
     }
 
-    /// Whether the log has unsynced records.
+    /// Whether a power cut could take records from the log.
     #[cfg(test)]
     pub(crate) fn has_unsynced(&self) -> bool {
         let state = self.lock();
-        state.log.recovery_point() < state.log.log_end_offset()
+        state.log.durable_end() < state.log.log_end_offset()
     }
 
     /// What the log needs from the periodic sync. `None` if all records are synced, and no snapshot is due.
@@ -105,13 +109,25 @@ impl Partition {
         let state = self.lock();
         if state.log.recovery_point() >= state.log.log_end_offset() {
             state.log.wants_snapshot().then_some(SyncNeed::Now)
-        } else if !state.log.has_open_file() {
+        } else if state.log.log_tail().is_journaled() && !state.log.flush_shortens_recovery() {
+            Some(SyncNeed::Journaled)
+        } else if !state.log.has_open_file() && !state.log.log_tail().has_journal() {
             Some(SyncNeed::LacksFile)
         } else if state.sync_due().is_some() || state.log.flush_shortens_recovery() {
             Some(SyncNeed::Now)
         } else {
             Some(SyncNeed::InTurn)
         }
+    }
+
+    /// The summary of an idle or closed log in this directory, if this `generation` of the file lacks it. Blocks on the disk.
+    pub(crate) fn summary(&self, directory: usize, generation: u64) -> Option<LogSummary> {
+        let _writer = self.writer.try_lock()?;
+        let task = {
+            let state = self.lock();
+            (!state.is_busy && self.directory() == directory).then(|| state.log.summary_task(generation))??
+        };
+        task.run().inspect(|_| self.lock().log.on_summarised(generation))
     }
 
     /// Notes that a checkpoint file was written with these offsets.
@@ -163,10 +179,16 @@ impl State {
         }
     }
 
-    /// The time within which `flush.messages` and `flush.ms` require the next sync; `None` if neither requires one.
-    pub(super) fn sync_due(&self) -> Option<Duration> {
-        let unsynced = self.log.log_end_offset().0 - self.log.recovery_point().0;
-        self.settings.log.sync_within(unsynced)
+    /// When the log's newest records have to be durable. `None` if they are, or if they can wait for the periodic sync.
+    pub(super) fn sync_due(&self) -> Option<SyncDue> {
+        let tail = self.log.log_tail();
+        let unsynced = self.log.log_end_offset().0 - tail.durable_end().0;
+        let by_journal = (unsynced > 0 && tail.has_journal()).then_some(COMMIT_INTERVAL);
+        let by_topic = self.settings.log.sync_within(unsynced);
+        Some(SyncDue {
+            within: by_topic.into_iter().chain(by_journal).min()?,
+            tail: Arc::clone(tail),
+        })
     }
 }
 

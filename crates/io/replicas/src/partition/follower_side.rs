@@ -7,7 +7,6 @@
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use bytes::Bytes;
 use partition::{FollowRequest, PushRefusal, inherited_horizon};
@@ -18,6 +17,7 @@ use thiserror::Error;
 use types::{FollowId, LeaderEpoch, Offset, TimestampMs};
 
 use super::ack_queue::AckQueue;
+use super::flush::SyncDue;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 use super::writer::{NotWritten, Written};
@@ -50,7 +50,7 @@ pub(crate) struct FollowTurn {
 struct Taken {
     outcome: PushOutcome,
     wakes: Wakes,
-    flush: Option<Duration>,
+    flush: Option<SyncDue>,
     deletion: Option<DeletionTask>,
     log_start_moved: bool,
 }

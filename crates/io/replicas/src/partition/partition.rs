@@ -87,8 +87,6 @@ pub struct Partition {
     pub(super) given_up: AtomicBool,
     /// Set when the replica is removed. Its directory is then renamed, and the old paths may belong to a new topic.
     pub(super) removed: AtomicBool,
-    /// A timer for `flush.ms` is running.
-    pub(super) flush_timed: AtomicBool,
     /// See [`Partition::is_behind`].
     pub(super) behind: AtomicBool,
     /// The number of the newest command to replicate this partition (`FollowTurn`). Older commands are refused
@@ -273,7 +271,6 @@ impl Partition {
             writer: Mutex::new(()),
             long_waits: AtomicUsize::new(0),
             given_up: AtomicBool::new(false),
-            flush_timed: AtomicBool::new(false),
             behind: AtomicBool::new(false),
             turn: AtomicU64::new(0),
             uncleanable: AtomicBool::new(false),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use storage::{DirectoryHealth, FileSystem, FlushesEnd, LogContent, LogCopy, LogError};
+use storage::{DirectoryHealth, FileSystem, FlushesEnd, Journal, LogContent, LogCopy, LogError};
 use thiserror::Error;
 
 use super::partition::Partition;
@@ -23,6 +23,7 @@ pub(crate) struct NewDirectory {
     pub(crate) directory: usize,
     /// Whether the future replica's data directory is healthy, full or offline.
     pub(crate) health: Arc<DirectoryHealth>,
+    pub(crate) journal: Arc<Journal>,
 }
 
 /// The steps that turn a finished future replica (the copy) into the partition's log. They are called in the order
@@ -117,11 +118,13 @@ impl Partition {
         if !adoption.is_wanted() {
             return Err(RelocationError::NotWanted);
         }
+        self.leave_journal()?;
         let path = self.take_place(copy, adoption)?;
         let flushes = {
             let mut state = self.lock();
             let flushes = state.log.end_flushes();
             state.log.continue_in(copy.file_system(), path);
+            state.log.join_journal(place.journal.link(self.id, self.topic.clone()));
             state.health = Arc::clone(&place.health);
             self.health.store(place.health);
             self.directory.store(place.directory, Ordering::Release);
@@ -132,6 +135,19 @@ impl Partition {
         // The copy is fully synced, so requests that waited for a sync can complete now.
         self.count_synced_end();
         Ok(flushes)
+    }
+
+    /// Voids the log's entries in its present directory. A full disk doesn't stop the move, and stores the fence later.
+    fn leave_journal(&self) -> Result<(), LogError> {
+        let (tail, directory) = {
+            let state = self.lock();
+            (Arc::clone(state.log.log_tail()), state.log.directory().to_owned())
+        };
+        let fenced = tail.fence(&directory);
+        // The log may still stay, and then has to sync what waited for a commit.
+        let due = self.lock().sync_due();
+        self.request_flush(due);
+        fenced.or_else(|error| if error.is_full() { Ok(()) } else { Err(error) })
     }
 
     /// Marks the old log as moved away, then renames the copy to the partition's name (MOVE-3 of `storage`).

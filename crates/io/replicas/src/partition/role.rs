@@ -260,12 +260,12 @@ impl Partition {
 
 impl State {
     /// The end offset that this replica acknowledges, as a follower or as the leader. Normally it is the log end
-    /// offset. With `flush.messages=1`, it is the end of the synced records.
+    /// offset. With `flush.messages=1`, it is the end of the durable records.
     pub(super) fn acknowledgeable_end(&self) -> Offset {
         let waits_for_sync = self.settings.log.acknowledges_synced_end();
         let waits_for_sync = waits_for_sync && !bugs::is_planted(bugs::Bug::AckBeforeWrite);
         if waits_for_sync {
-            self.log.recovery_point()
+            self.log.durable_end()
         } else {
             self.log.log_end_offset()
         }

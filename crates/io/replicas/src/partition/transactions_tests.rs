@@ -153,7 +153,8 @@ async fn no_marker_counts_as_lost_while_damage_may_hide_it() {
         ..OpenInput::default()
     };
     let (disk, topic_id) = (Arc::new(RealFileSystem), leader.partition.id().topic_id);
-    *leader.partition.lock().log = Log::open_existing(disk, &directory, topic_id, LogConfig::default(), input).unwrap();
+    *leader.partition.lock().log =
+        Log::open_existing(disk, &directory, topic_id, LogConfig::default(), input, None).unwrap();
     assert_eq!(
         leader.partition.may_replace_markers(),
         Err(ErrorCode::KafkaStorageError)

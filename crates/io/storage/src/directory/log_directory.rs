@@ -16,7 +16,9 @@ use crate::directory_health::DirectoryHealth;
 use crate::file_names::{LEFT, PARTITION_METADATA};
 use crate::file_system::{FileLock, FileSystem};
 use crate::guarded_file_system::GuardedFileSystem;
+use crate::journal::Journal;
 use crate::log::read_topic_id;
+use crate::log_error::LogError;
 
 const LOCK_FILE_NAME: &str = ".lock";
 const PROBE_FILE_NAME: &str = "klamm.probe";
@@ -86,6 +88,19 @@ impl LogDirectory {
             health,
             _lock: lock,
         })
+    }
+
+    /// Reads the directory's journal. Call it once, before a log is opened. `salt` is a random number.
+    ///
+    /// # Errors
+    /// `Storage` if a file can't be read.
+    pub fn open_journal(&self, salt: u64) -> Result<Arc<Journal>, DirectoryError> {
+        let (guarded, unguarded) = (Arc::clone(&self.waiting), Arc::clone(&self.unguarded));
+        let journal = Journal::open(self.health(), guarded, unguarded, salt).map_err(|error| match error {
+            LogError::Storage { source, .. } => source,
+            other => io::Error::other(other),
+        });
+        journal.map(Arc::new).during("read the journal in", &self.path)
     }
 
     /// Whether the directory is online, full or offline. All logs in the directory share this state.

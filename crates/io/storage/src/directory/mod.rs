@@ -13,6 +13,7 @@ mod scrub_position;
 mod seen_metadata;
 mod set_aside;
 mod shared_names;
+mod summaries;
 #[cfg(test)]
 mod tests;
 
@@ -25,3 +26,4 @@ pub use partition_directory::PartitionDirectory;
 pub use scrub_position::ScrubPosition;
 pub use seen_metadata::SeenMetadata;
 pub use set_aside::{CheckpointedOffsets, KeptNote, SetAsideLog, SetAsideNote};
+pub use summaries::Summaries;

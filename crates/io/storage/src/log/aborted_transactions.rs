@@ -19,6 +19,11 @@ pub(crate) struct AbortedIndex {
 }
 
 impl AbortedIndex {
+    /// Whether the log is known to have no aborted transaction.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.entries.is_empty() && self.unknown_from.is_none()
+    }
+
     pub(crate) fn push(&mut self, aborted: AbortedTransaction) {
         self.entries.push(aborted);
     }

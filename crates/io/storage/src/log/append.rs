@@ -8,7 +8,7 @@
 //!   change the log in any other way. Reads, syncs and leader epoch updates may continue, because they don't depend on
 //!   the unfinished append.
 //!
-//! An append syncs nothing, unless its file can't stay open (see `open_files`). It creates a segment only to roll the
+//! An append syncs nothing, unless it bypasses the journal and its file can't stay open (see `open_files`). It creates a segment only to roll the
 //! log, or to replace an empty active segment.
 
 use std::io::{self, IoSlice};
@@ -34,8 +34,10 @@ pub struct PendingAppend {
     file_system: Arc<dyn FileSystem>,
     /// The segment's file. If it isn't open yet, [`PendingAppend::write`] opens it, because opening may block as well.
     file: OnceLock<Arc<dyn File>>,
-    /// Set once the file is synced, because it can't stay open.
-    synced: OnceLock<()>,
+    /// Set once the file is written and can't stay open.
+    closed: OnceLock<()>,
+    /// Whether the journal takes the batches, so that the file may be closed without a sync.
+    is_journaled: bool,
     path: PathBuf,
     position: u64,
     headers: Vec<BatchHeader>,
@@ -62,8 +64,10 @@ impl PendingAppend {
             keep_young(&*self.file_system, &self.path, self.now);
         }
         if !file.may_stay_open() {
-            file.sync_data().during("sync", &self.path)?;
-            let _ = self.synced.set(());
+            if !self.is_journaled {
+                file.sync_data().during("sync", &self.path)?;
+            }
+            let _ = self.closed.set(());
         }
         Ok(())
     }
@@ -104,7 +108,8 @@ impl Log {
         Ok(BegunAppend::Pending(PendingAppend {
             file_system: self.files.shared_fs(),
             file: active.opened_file().cloned().map_or_else(OnceLock::new, OnceLock::from),
-            synced: OnceLock::new(),
+            closed: OnceLock::new(),
+            is_journaled: active.opened_file().is_none() && self.journal_takes(&headers),
             path: active.path().to_owned(),
             position: active.size_bytes,
             headers,
@@ -120,11 +125,16 @@ impl Log {
     /// (APPEND-3). After any other error, the log accepts no more changes.
     pub fn finish_append(&mut self, pending: PendingAppend, written: Result<(), LogError>) -> Result<(), LogError> {
         self.check_not_poisoned()?;
-        if pending.synced.get().is_none() {
+        if pending.closed.get().is_none() {
             self.segments.active().keep_file(pending.file.get());
         }
         self.undo_or_poison(written)?;
         let noted = self.note_batches(&pending.headers, &pending.batches, pending.now);
+        if pending.is_journaled && pending.closed.get().is_some() {
+            let active = self.segments.active_mut();
+            let earlier = active.closed_unsynced.as_ref();
+            active.closed_unsynced = Some(earlier.map_or(pending.position, |it| it.start)..active.size_bytes);
+        }
         self.poisoning(noted)
     }
 
@@ -259,6 +269,8 @@ impl Log {
         };
         if file.len().during("stat", active.path())? > active.size_bytes {
             file.set_len(active.size_bytes).during("truncate", active.path())?;
+            // Until a sync, a power cut could bring the batches back in place of the next ones.
+            self.bypass_next();
         }
         Ok(())
     }
@@ -297,6 +309,7 @@ impl Log {
         }
         self.tail.push(header.base_offset, header.next_offset(), bytes);
         self.log_end_offset = header.next_offset();
+        self.journal_batch(header, bytes);
         Ok(())
     }
 
@@ -318,6 +331,8 @@ impl Log {
     }
 
     fn roll_at(&mut self, base_offset: Offset, now: TimestampMs) -> Result<(), LogError> {
+        self.sync_closed_unsynced()?;
+        self.bypass_next();
         let active = self.segments.active_mut();
         active.write_indexes(self.files.fs())?;
         if let Some(checksums) = active.checksums() {

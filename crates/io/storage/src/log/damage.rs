@@ -41,6 +41,8 @@ pub(crate) struct KnownDamage {
     pub(super) lost_below: Offset,
     /// The offsets of the last batch that recovery has read, with the gap before it. No later batch confirms its epoch.
     pub(super) last_recovered: Range<Offset>,
+    /// The position in the last segment from which recovery has checked all CRCs.
+    pub(super) checked_from: u64,
 }
 
 impl KnownDamage {
@@ -56,6 +58,7 @@ impl KnownDamage {
             was_incomplete: noted.is_some(),
             noted,
             last_recovered: Range::default(),
+            checked_from: 0,
             lost_below: Offset::ZERO,
             has_gaps: files.fs().exists(&files.directory().join(GAPS)).during("stat", &path)?,
         })

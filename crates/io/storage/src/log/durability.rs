@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::{Mutex, MutexGuard};
 use types::Offset;
 
+use crate::journal::LogTail;
+
 /// The state that a log shares with its flush tasks.
 #[derive(Debug, Default)]
 pub(crate) struct FlushState {
@@ -20,6 +22,7 @@ pub(crate) struct FlushState {
     given_up: AtomicBool,
     /// The lock that keeps flushes and truncations from running at the same time (FLUSH-3).
     exclusive: Mutex<FlushProgress>,
+    pub(crate) tail: Arc<LogTail>,
 }
 
 #[derive(Debug, Default)]

@@ -160,6 +160,11 @@ impl EpochCache {
         self.assign(only.or(before).unwrap_or(current), damaged.start_offset);
     }
 
+    /// Makes the next flush write the file, which may differ.
+    pub(crate) fn mark_unstored(&mut self) {
+        self.version += 1;
+    }
+
     pub(crate) fn encode(&self) -> String {
         checkpoint_file::encode(self.entries.iter())
     }

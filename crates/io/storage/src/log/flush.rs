@@ -9,13 +9,15 @@
 //! - FLUSH-4: a log can stop owning its directory, for example after a topic deletion. From then on no flush writes to
 //!   the directory, and no read opens a file in it. A new partition of the same name may own the path by then.
 //!
-//! A flush syncs the segments from the recovery point on, through the file handles that wrote them. It also syncs the
+//! A flush syncs the segments from the recovery point on, through the file handles that wrote them if those are open. It also syncs the
 //! indexes of newly closed segments, new leader epochs, and directories. Of the active segment's indexes it always syncs
 //! `.txnindex`. It syncs the other two only when it renews their checksums, because startup rebuilds the later entries.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use journal::Tail;
 use partition::producer_state::encode_snapshot;
 use types::Offset;
 
@@ -26,6 +28,7 @@ use crate::file_names::{
 use crate::file_system::{File, OpenMode};
 use crate::log::Log;
 use crate::log::durability::{FlushProgress, FlushState, LogVersion};
+use crate::log::open_files::sync_reopened;
 use crate::log::snapshots::{RestartOffsets, Snapshots};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
@@ -46,6 +49,7 @@ impl FlushesEnd {
     /// Waits for a running flush. From then on no flush touches the directory (FLUSH-4). Blocks on the disk.
     pub fn run(self) {
         self.0.give_up();
+        self.0.tail.change(Tail::on_fence);
         drop(self.0.exclusive());
     }
 }
@@ -60,6 +64,8 @@ pub struct FlushTask {
     up_to: Offset,
     names_version: u64,
     segments: Vec<(PathBuf, Arc<dyn File>)>,
+    /// The active segment, and the bytes that were written through handles that are closed by now (FILES-3).
+    closed_unsynced: Option<(Offset, Range<u64>)>,
     /// The derived files of closed segments that have to be synced. A missing file is skipped.
     indexes: Vec<PathBuf>,
     epochs: Option<(u64, String)>,
@@ -88,6 +94,8 @@ pub struct Flushed {
     snapshot_bytes: Option<u64>,
     /// The base offset and the size of the segment that `active.checksums` now covers.
     checksummed: Option<(Offset, u64)>,
+    /// The base offset of a segment that was reopened, and the position up to which it was checked.
+    reopened: Option<(Offset, u64)>,
 }
 
 impl FlushTask {
@@ -113,6 +121,7 @@ impl FlushTask {
                 .checksums
                 .as_deref()
                 .map(|(new, _)| (new.base_offset, new.size_bytes)),
+            reopened: self.closed_unsynced.as_ref().map(|(base, bytes)| (*base, bytes.end)),
         };
         if flushes.is_given_up() || progress.is_past(&self.version) {
             return Ok(flushed);
@@ -130,6 +139,11 @@ impl FlushTask {
     fn sync(self, progress: &mut FlushProgress) -> Result<(), LogError> {
         for (path, file) in &self.segments {
             file.sync_data().during("sync", path)?;
+        }
+        if let Some((base_offset, bytes)) = self.closed_unsynced.clone()
+            && self.up_to > progress.aborted_written
+        {
+            sync_reopened(&self.files, &self.version.flushes.tail, base_offset, bytes)?;
         }
         // Skip `.txnindex` if a flush that was planned later has already written these entries. Compaction may have
         // replaced the file since then, and writing the old entries would corrupt it.
@@ -211,6 +225,7 @@ impl Log {
         if self.is_poisoned() || (durability.recovery_point() >= self.log_end_offset && !sync_names && !with_snapshot) {
             return None;
         }
+        self.log_tail().change(Tail::on_sync_begun);
         let mut segments = Vec::new();
         let mut indexes = Vec::new();
         for (base_offset, file) in self.segments.unsynced() {
@@ -251,6 +266,7 @@ impl Log {
             up_to: self.log_end_offset,
             names_version,
             segments,
+            closed_unsynced: active.closed_unsynced.clone().map(|bytes| (active.base_offset, bytes)),
             indexes,
             epochs: are_epochs_new.then(|| (epochs_version, self.epochs.encode())),
             snapshot: with_snapshot.then(|| encode_snapshot(self.producers.states())),
@@ -273,7 +289,9 @@ impl Log {
     /// Whether a flush would shorten the recovery after a crash: it would renew the checksums, or cover a new segment.
     #[must_use]
     pub fn flush_shortens_recovery(&self) -> bool {
-        self.are_checksums_due() || !self.durability.are_names_synced(self.durability.names_version())
+        let has_new_names = !self.durability.are_names_synced(self.durability.names_version());
+        // The journal can recreate the files of a new log.
+        self.are_checksums_due() || (has_new_names && !self.log_tail().is_journaled())
     }
 
     /// Returns a task that stops this log's flushes. Call it once nothing more will be appended to the log.
@@ -288,7 +306,12 @@ impl Log {
         }
         self.durability.on_flushed(flushed.synced_end, flushed.names_version);
         self.segments.on_synced(flushed.synced_end);
+        self.log_tail().on_synced(flushed.synced_end);
         let active = self.segments.active_mut();
+        if let Some((_, checked)) = flushed.reopened.filter(|(base, _)| *base == active.base_offset) {
+            let rest = active.closed_unsynced.take().map(|it| it.start.max(checked)..it.end);
+            active.closed_unsynced = rest.filter(|rest| !rest.is_empty());
+        }
         if let Some((_, size_bytes)) = flushed.checksummed.filter(|(base, _)| *base == active.base_offset) {
             active.checksummed_bytes = size_bytes;
         }

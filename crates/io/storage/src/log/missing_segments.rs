@@ -13,9 +13,9 @@
 use types::{Offset, TimestampMs};
 
 use crate::atomic_file::{read_text_leniently, write_file_atomically, write_in_place};
-use crate::file_names::{ACTIVE_CHECKSUMS, DELETED_BELOW, LOG, LOST_BELOW};
+use crate::file_names::{ACTIVE_CHECKSUMS, DELETED_BELOW, LOG, LOST_BELOW, PARTITION_METADATA};
 use crate::file_system::OpenMode;
-use crate::log::{Log, OpenInput};
+use crate::log::{Log, OpenInput, read_topic_id, topic_id_text};
 use crate::log_error::{LogError, StorageContext};
 use crate::offset_file;
 use crate::segment::batch_rules::are_missing;
@@ -81,7 +81,25 @@ impl Log {
         self.segments
             .replace_active(ActiveSegment::create(&self.files, base_offset, now)?);
         self.durability.on_names_changed();
+        self.bypass_next();
         self.close_spare_files()
+    }
+
+    /// Writes `partition.metadata` again if it is damaged, which a start from a summary doesn't notice. Blocks on the disk.
+    ///
+    /// # Errors
+    /// `Storage` if the file can't be read or written.
+    pub fn restore_topic_id(&mut self) -> Result<(), LogError> {
+        let (fs, directory) = (self.files.fs(), self.directory());
+        let path = directory.join(PARTITION_METADATA);
+        if read_topic_id(fs, directory).during("read", &path)? != Some(self.topic_id)
+            && fs.exists(&path).during("stat", &path)?
+        {
+            tracing::warn!(path = %path.display(), "rewriting a damaged topic id");
+            write_file_atomically(fs, &path, topic_id_text(self.topic_id).as_bytes()).during("write", &path)?;
+            self.durability.on_names_changed();
+        }
+        Ok(())
     }
 
     /// Removes the evidence of an active segment that the log has lost or removed.

@@ -2,7 +2,7 @@
 //! [`Log`].
 //!
 //! After a clean shutdown, only the end of the last segment is read. After an unclean shutdown, everything past the
-//! recovery point is checked (see `recovery`). Indexes, epochs and producer states are loaded from their files if those
+//! recovery point is checked (see `recovery`), and the journal adds what a power cut has taken. Indexes, epochs and producer states are loaded from their files if those
 //! are proven right. Otherwise they are rebuilt from the batches (see `derived`).
 
 use std::path::Path;
@@ -13,12 +13,14 @@ use types::{Offset, TimestampMs, TopicId};
 use crate::Checkpoint;
 use crate::file_names::{CLEANED, DELETED, DERIVED, LOG, PARTITION_METADATA, parse_segment_file};
 use crate::file_system::FileSystem;
+use crate::journal::JournalLink;
 use crate::log::aborted_transactions::AbortedIndex;
 use crate::log::compaction::cleaned_group::finish_swaps;
 use crate::log::compaction::cleaner_progress::CleanerProgress;
 use crate::log::damage::KnownDamage;
 use crate::log::derived::Proofs;
 use crate::log::durability::Durability;
+use crate::log::epoch_cache::EpochCache;
 use crate::log::listed_directory::ListedDirectory;
 use crate::log::producers::LogProducers;
 use crate::log::read_cache::ReadCache;
@@ -72,15 +74,40 @@ impl Log {
         config: LogConfig,
         input: OpenInput,
     ) -> Result<Self, LogError> {
-        if file_system.exists(directory).during("stat", directory)? {
-            check_topic_id(&*file_system, directory, topic_id)?;
-            return Self::open_existing(file_system, directory, topic_id, config, input);
-        }
-        file_system.create_dir_all(directory).during("create", directory)?;
-        Self::load(LogFiles::new(file_system, directory), false, topic_id, config, input)
+        Self::open_with(file_system, directory, topic_id, config, input, None)
     }
 
-    /// As [`Log::open`], for a caller that has just read `topic_id` from this directory.
+    /// As [`Log::open`]. With a `journal`, the log gets back what a power cut has taken, and the journal gets its appends.
+    ///
+    /// # Errors
+    /// As [`Log::open`].
+    pub fn open_with(
+        file_system: Arc<dyn FileSystem>,
+        directory: &Path,
+        topic_id: TopicId,
+        config: LogConfig,
+        input: OpenInput,
+        journal: Option<JournalLink>,
+    ) -> Result<Self, LogError> {
+        if file_system.exists(directory).during("stat", directory)? {
+            check_topic_id(&*file_system, directory, topic_id)?;
+            return Self::open_existing(file_system, directory, topic_id, config, input, journal);
+        }
+        file_system.create_dir_all(directory).during("create", directory)?;
+        let files = LogFiles::new(file_system, directory);
+        Self::load(files, false, topic_id, config, input, journal.as_ref())?.with_journal(journal)
+    }
+
+    pub(super) fn with_journal(mut self, journal: Option<JournalLink>) -> Result<Self, LogError> {
+        self.restart_tail(Offset::ZERO);
+        if let Some(link) = journal {
+            link.journal.on_opened(link.id, self.directory(), self.log_end_offset)?;
+            self.join_journal(link);
+        }
+        Ok(self)
+    }
+
+    /// As [`Log::open_with`], for a caller that has just read `topic_id` from this directory.
     ///
     /// # Errors
     /// `Storage` if a file can't be read, created or repaired.
@@ -90,6 +117,7 @@ impl Log {
         topic_id: TopicId,
         config: LogConfig,
         input: OpenInput,
+        journal: Option<JournalLink>,
     ) -> Result<Self, LogError> {
         let listed = ListedDirectory::read(Arc::clone(&file_system), directory).during("list", directory)?;
         let listed = Arc::new(listed);
@@ -99,6 +127,7 @@ impl Log {
             topic_id,
             config,
             input,
+            journal.as_ref(),
         )?;
         log.files = log.files.on(file_system);
         if listed.has_changed() {
@@ -106,7 +135,29 @@ impl Log {
         } else if input.clean_shutdown && !input.distrusts_cache {
             log.durability.set_closed_at(log.log_end_offset);
         }
-        Ok(log)
+        log.with_journal(journal)
+    }
+
+    /// An empty log with this segment.
+    pub(super) fn around(files: LogFiles, topic_id: TopicId, config: LogConfig, segment: ActiveSegment) -> Self {
+        let start = segment.base_offset;
+        Self {
+            topic_id,
+            log_start_offset: start,
+            log_end_offset: start,
+            segments: Segments::new(segment),
+            epochs: EpochCache::default(),
+            producers: LogProducers::default(),
+            aborted: AbortedIndex::default(),
+            durability: Durability::new(Offset::ZERO, false),
+            tail: TailCache::new(config.tail_cache_bytes, TailBudget::default(), start),
+            reads: ReadCache::default(),
+            cleaner: CleanerProgress::new(start),
+            damage: KnownDamage::default(),
+            summarised: None,
+            config: Arc::new(config),
+            files,
+        }
     }
 
     /// Builds the log from its directory. Unless it was `found`, the directory is new and empty.
@@ -116,6 +167,7 @@ impl Log {
         topic_id: TopicId,
         config: LogConfig,
         input: OpenInput,
+        journal: Option<&JournalLink>,
     ) -> Result<Self, LogError> {
         let (fs, directory) = (files.fs(), files.directory());
         let (bases, epochs, proofs) = if found {
@@ -138,27 +190,12 @@ impl Log {
             None if found => ActiveSegment::create(&files, log_start, input.now)?,
             None => ActiveSegment::create_in_new_directory(&files, log_start, input.now)?,
         };
-        let start = first.base_offset;
-        let mut log = Self {
-            topic_id,
-            log_start_offset: start,
-            log_end_offset: start,
-            segments: Segments::new(first),
-            epochs: epochs.clone().unwrap_or_default(),
-            producers: LogProducers::default(),
-            aborted: AbortedIndex::default(),
-            durability: Durability::new(input.recovery_point, found && input.clean_shutdown),
-            tail: TailCache::new(config.tail_cache_bytes, TailBudget::default(), start),
-            reads: ReadCache::default(),
-            cleaner: CleanerProgress::new(start),
-            damage: if found {
-                KnownDamage::read(&files)?
-            } else {
-                KnownDamage::default()
-            },
-            config: Arc::new(config),
-            files,
-        };
+        let mut log = Self::around(files, topic_id, config, first);
+        log.epochs = epochs.clone().unwrap_or_default();
+        log.durability = Durability::new(input.recovery_point, found && input.clean_shutdown);
+        if found {
+            log.damage = KnownDamage::read(&log.files)?;
+        }
         if !found
             && input
                 == (OpenInput {
@@ -177,6 +214,9 @@ impl Log {
         let intact = bases.is_empty() || log.load_segments(&bases, &input, epochs.is_none())?;
         if interrupted || !intact {
             log.make_cut_durable()?;
+        }
+        if let Some(link) = journal {
+            log.replay(link, &input)?;
         }
         let stored = epochs.filter(|_| !input.distrusts_cache && !proofs.epochs_need_repair());
         log.restore_offsets(proofs, &input)?;
@@ -235,6 +275,7 @@ impl Log {
         self.restore_derived(proofs, input)?;
         self.find_missing_segments(input)?;
         self.close_synced_file();
+        self.close_recovered_file();
         self.reads.clear();
         self.close_spare_files()
     }

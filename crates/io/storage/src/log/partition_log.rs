@@ -46,6 +46,7 @@ use crate::log::epoch_cache::EpochCache;
 use crate::log::producers::LogProducers;
 use crate::log::read_cache::ReadCache;
 use crate::log::segments::Segments;
+use crate::log::summary::Summarised;
 use crate::log::tail_cache::TailCache;
 use crate::log::{EpochEntry, SegmentInfo, TailBudget};
 use crate::log_config::LogConfig;
@@ -69,6 +70,8 @@ pub struct Log {
     pub(super) reads: ReadCache,
     pub(super) cleaner: CleanerProgress,
     pub(super) damage: KnownDamage,
+    /// The state of which the log's directory has a summary.
+    pub(super) summarised: Option<Summarised>,
 }
 
 /// A version of the log that changes with every truncation and every compacted segment. If it is unchanged, only
@@ -114,8 +117,7 @@ impl Log {
         self.log_end_offset
     }
 
-    /// The offset below which records survive a power cut (LOG-2). With `flush.messages=1`, only records below it are
-    /// acknowledged. The caller checkpoints this offset.
+    /// The offset below which the log's own files survive a power cut (LOG-2). The caller checkpoints this offset.
     #[must_use]
     pub fn recovery_point(&self) -> Offset {
         self.durability.recovery_point()

@@ -64,6 +64,17 @@ impl LogProducers {
         self.incomplete_from.is_some()
     }
 
+    /// Whether the states are complete, and all transactions are decided and replicated, in a log with this end.
+    pub(super) fn are_settled(&self, log_end_offset: Offset) -> bool {
+        !self.are_incomplete()
+            && self.states.first_undecided_offset().is_none()
+            && self.high_watermark >= log_end_offset
+    }
+
+    pub(super) fn bytes_since_snapshot(&self) -> u64 {
+        self.applied_bytes - self.snapshot_bytes
+    }
+
     fn on_damage(&mut self, offset: Offset) {
         self.incomplete_from.get_or_insert(offset);
         self.undecided_from = self.undecided_from.or(self.states.first_undecided_offset());

@@ -173,6 +173,7 @@ impl Log {
                 return self.scan_headers(rules, input);
             }
             let from = self.segments.active().size_bytes;
+            self.damage.checked_from = from;
             let intact = self.scan_active(rules, input)?;
             if input.distrusts_cache {
                 self.write_again(from)?;
@@ -225,7 +226,7 @@ impl Log {
     }
 
     /// Adds a scanned batch to the active segment. Returns false if its offsets can't belong there.
-    fn add_scanned(&mut self, header: &BatchHeader) -> Result<bool, LogError> {
+    pub(super) fn add_scanned(&mut self, header: &BatchHeader) -> Result<bool, LogError> {
         let active = self.segments.active_mut();
         if !active.reaches(header.last_offset()) {
             return Ok(false);

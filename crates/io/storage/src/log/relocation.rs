@@ -140,6 +140,7 @@ impl Log {
         self.files = LogFiles::new(file_system, &directory);
         self.segments.relocate(&self.files);
         self.durability.relocate(self.log_end_offset);
+        self.restart_tail(self.log_end_offset);
         // Replace the read cache. Otherwise running reads would put files of the old directory into it.
         self.reads.replace();
     }

@@ -55,6 +55,11 @@ impl Snapshots {
         Ok(offsets)
     }
 
+    /// Takes the ascending offsets from a summary.
+    pub(super) fn set(&self, offsets: Vec<Offset>) {
+        self.0.lock().offsets = offsets;
+    }
+
     /// Writes a snapshot without a sync. Its CRC reveals an incomplete file when it is loaded.
     pub(super) fn write(&self, files: &LogFiles, offset: Offset, content: &[u8]) -> Result<Arc<dyn File>, LogError> {
         let path = files.path(offset, SNAPSHOT);

@@ -7,6 +7,7 @@
 //! Appends, recovery and truncation use this module. It doesn't depend on the log's other segments.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -51,7 +52,7 @@ pub(crate) struct ActiveSegment {
     pub(super) rolling_timestamp: Option<TimestampMs>,
     pub(super) max_timestamp: Option<MaxTimestamp>,
     /// Whether some batch has a record that is newer than its header's MaxTimestamp.
-    understates: bool,
+    pub(super) understates: bool,
     /// Like `max_timestamp`, but ignores the empty batches that compaction leaves. Kafka's tools expect this timestamp
     /// in the time index.
     pub(super) max_record_timestamp: Option<MaxTimestamp>,
@@ -69,6 +70,8 @@ pub(crate) struct ActiveSegment {
     pub(crate) is_proven: bool,
     /// The number of bytes that `active.checksums` covers.
     pub(crate) checksummed_bytes: u64,
+    /// The positions of unsynced batches whose file handle was closed (FILES-3).
+    pub(crate) closed_unsynced: Option<Range<u64>>,
 }
 
 impl ActiveSegment {
@@ -143,6 +146,7 @@ impl ActiveSegment {
             last_batch: LastBatch::none(base_offset),
             is_proven: true,
             checksummed_bytes: 0,
+            closed_unsynced: None,
         }
     }
 
@@ -216,7 +220,7 @@ impl ActiveSegment {
         Ok(Arc::clone(self.file.get_or_init(|| file)))
     }
 
-    /// The segment's file, if it is open. `None` implies that this process has no unsynced writes to the file.
+    /// The segment's file, if it is open. With `None`, this process has no unsynced writes to it but `closed_unsynced`.
     pub(crate) fn opened_file(&self) -> Option<&Arc<dyn File>> {
         self.file.get()
     }
@@ -238,6 +242,7 @@ impl ActiveSegment {
         self.path = files.path(self.base_offset, LOG).into();
         self.offset_index.relocate(Arc::clone(&self.path));
         self.time_index.relocate(Arc::clone(&self.path));
+        self.closed_unsynced = None;
         self.file.take();
     }
 

@@ -26,7 +26,7 @@ const VERSION: u8 = 0;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Checksum {
     pub(crate) bytes: u64,
-    crc: u32,
+    pub(super) crc: u32,
 }
 
 impl Checksum {

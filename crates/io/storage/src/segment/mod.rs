@@ -17,6 +17,7 @@ pub(crate) mod salvage;
 pub(crate) mod scan;
 mod segment_times;
 pub(crate) mod sparse_index;
+pub(crate) mod summary;
 
 pub use aborted_transactions::AbortedTransaction;
 pub(crate) use active::{ActiveSegment, RollLimits};

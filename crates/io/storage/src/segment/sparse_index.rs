@@ -7,11 +7,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use bytes::{Buf, BufMut};
+
 use crate::file_names::beside_log;
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::checksums::Checksum;
 use crate::segment::index_entry::IndexEntry;
+use crate::segment::summary::{get_sized, put_sized};
 
 /// Maximum number of index entries that are held in memory before they are written to the file. 64 offset index entries
 /// use half a KiB, and cover 256 KiB of log at Kafka's default `index.interval.bytes`.
@@ -53,6 +56,31 @@ impl<E: IndexEntry> SparseIndex<E> {
             max_pending: usize::MAX,
             ..Self::empty(log)
         }
+    }
+
+    /// Adds the index's state to a log's summary.
+    pub(super) fn summarise(&self, out: &mut Vec<u8>) {
+        out.put_u64(self.written_checksum.bytes);
+        out.put_u32(self.written_checksum.crc);
+        put_sized(out, &self.pending_bytes());
+        put_sized(out, &encode_all(self.last.as_slice()));
+    }
+
+    pub(super) fn from_summary(log: Arc<Path>, bytes: &mut &[u8]) -> Option<Self> {
+        let written_checksum = Checksum {
+            bytes: bytes.try_get_u64().ok()?,
+            crc: bytes.try_get_u32().ok()?,
+        };
+        Some(Self {
+            written: written_checksum.bytes / E::BYTES as u64,
+            written_checksum,
+            pending: get_sized(bytes)?
+                .chunks(E::BYTES)
+                .map(E::decode)
+                .collect::<Option<_>>()?,
+            last: E::decode(get_sized(bytes)?),
+            ..Self::empty(log)
+        })
     }
 
     /// Follows the `.log` to another path.

@@ -48,7 +48,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "log.dirs": List = null, NonEmptyList; ReadOnly Acts;
         "Directories for logs, separated by commas; each should be on a separate disk.";
     "log.flush.interval.messages": Long = "9223372036854775807", AtLeast(1); ClusterWide Acts;
-        "The number of records after which a partition is synced to disk.";
+        "The number of records after which a partition is made durable. With 1, no power cut loses an acknowledged record.";
     "log.flush.interval.ms": Long = null, AtLeast(0); ClusterWide Acts;
         "The longest time between the write of a record and its sync to disk.";
     "log.flush.offset.checkpoint.interval.ms": Int = "5000", AtLeast(0); ReadOnly Acts;
@@ -104,7 +104,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "message.max.bytes": Int = "1048588", AtLeast(0); ClusterWide Acts;
         "The largest record batch that is accepted, in bytes after compression.";
     "num.recovery.threads.per.data.dir": Int = "2", AtLeast(1); ClusterWide Acts;
-        "How many partitions of a log directory are recovered in parallel at start, and synced in parallel at shutdown.";
+        "How many partitions of a log directory are recovered in parallel at start, and synced in parallel at shutdown. Unless it is 1, a start with 1,000 partitions or more uses at least 16 threads.";
     "num.replica.alter.log.dirs.threads": Int = null, Any; ReadOnly Accepts;
         "Threads that move replicas between log directories.";
     "producer.id.expiration.ms": Int = "86400000", AtLeast(1); ClusterWide Acts;

@@ -19,7 +19,7 @@ pub(crate) struct CleanerProgress {
     /// The number of compacted segments installed so far. Tasks that run outside the log's lock, such as a timestamp
     /// look-up, use it to detect a compaction.
     installed: u64,
-    pub(super) horizon: RemovalHorizon,
+    pub(in crate::log) horizon: RemovalHorizon,
 }
 
 impl CleanerProgress {

@@ -7,6 +7,7 @@
 //! HORIZON-2: a log has the file before its cleaner checkpoint advances. So a checkpoint without the file means that the
 //! file was deleted, or that an earlier release has compacted the log. The horizon is then the checkpoint.
 
+use bytes::{Buf, BufMut};
 use types::Offset;
 
 use crate::atomic_file::{read_text_leniently, write_file_atomically};
@@ -54,6 +55,19 @@ impl RemovalHorizon {
             written: Some(Offset::ZERO),
             has_file: false,
         }
+    }
+
+    /// Adds the horizon to a log's summary. `None` unless it is durable.
+    pub(in crate::log) fn summarise(&self, out: &mut Vec<u8>) -> Option<()> {
+        out.put_i64(self.written.filter(|written| *written == self.offset)?.0);
+        out.put_u8(self.has_file.into());
+        Some(())
+    }
+
+    pub(in crate::log) fn load_summary(&mut self, bytes: &mut &[u8]) -> Option<()> {
+        (self.offset, self.has_file) = (Offset(bytes.try_get_i64().ok()?), bytes.try_get_u8().ok()? != 0);
+        self.written = Some(self.offset);
+        Some(())
     }
 }
 

@@ -29,6 +29,9 @@ impl SeededRandom {
 /// numbers, so a copy's time never equals an original's.
 const COPIED_LATER_NS: u64 = 1 << 40;
 
+/// The unit that a disk writes as a whole.
+const SECTOR_BYTES: usize = 512;
+
 #[derive(Debug, Clone)]
 pub(super) enum Node {
     File(Arc<Mutex<FileNode>>),
@@ -51,6 +54,8 @@ pub(super) struct FileNode {
     pub(super) changed: Option<TimestampMs>,
     /// A fake creation time that is unique for every file and every copy.
     pub(super) created_ns: u64,
+    /// The number of writes.
+    pub(super) writes: u64,
     /// The written bytes that no sync and no step of one has taken yet.
     pub(super) dirty_bytes: u64,
     synced: Vec<u8>,
@@ -68,6 +73,7 @@ impl FileNode {
     pub(super) fn write(&mut self, position: usize, bytes: &[u8]) {
         write_into(&mut self.current, position, bytes);
         self.dirty_bytes += bytes.len() as u64;
+        self.writes += 1;
         self.unsynced.push(FileChange::Write {
             position,
             bytes: bytes.to_vec(),
@@ -110,6 +116,7 @@ impl FileNode {
             allocated: self.allocated,
             changed: self.changed,
             created_ns: self.created_ns + COPIED_LATER_NS,
+            writes: self.writes,
             dirty_bytes: 0,
             synced: self.current.clone(),
             unsynced: Vec::new(),
@@ -118,7 +125,7 @@ impl FileNode {
 
     /// Simulates a power cut. Keeps the synced content and a prefix of the unsynced changes. The first lost write may
     /// leave some bytes, followed by zeroes, as if the file's length had reached the disk before its content. Where it
-    /// overwrites synced bytes, each byte is the old or the new one.
+    /// overwrites synced bytes, each byte is the old or the new one. The sectors of a long overwrite arrive in any order.
     pub(super) fn power_cut(&mut self, random: &mut SeededRandom) {
         let changes = std::mem::take(&mut self.unsynced);
         let kept = random.up_to(changes.len());
@@ -126,7 +133,15 @@ impl FileNode {
             apply(&mut self.synced, change);
         }
         if let Some(FileChange::Write { position, bytes }) = changes.get(kept) {
-            let part = random.up_to(bytes.len());
+            let overwritten = self.synced.len().saturating_sub(*position).min(bytes.len());
+            if overwritten > SECTOR_BYTES {
+                for (at, sector) in bytes[..overwritten].chunks(SECTOR_BYTES).enumerate() {
+                    if random.up_to(1) == 0 {
+                        write_into(&mut self.synced, position + at * SECTOR_BYTES, sector);
+                    }
+                }
+            }
+            let part = random.up_to(bytes.len()) * usize::from(overwritten <= SECTOR_BYTES || random.up_to(1) == 0);
             write_into(&mut self.synced, *position, &bytes[..part]);
             if random.up_to(3) == 0 {
                 self.synced.resize(self.synced.len().max(position + bytes.len()), 0);

@@ -309,6 +309,15 @@ impl Drop for MemoryLock {
 }
 
 impl FileSystem for MemoryFileSystem {
+    /// Small, so that short tests bypass the journal, fill it and reuse its files.
+    fn journal_limits(&self) -> Option<journal::Limits> {
+        Some(journal::Limits {
+            file_bytes: 64 << 10,
+            files: 16,
+            bypass_bytes: 1 << 10,
+        })
+    }
+
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         if !mode.create {
             self.wait_for_disk(path);
@@ -449,6 +458,7 @@ impl FileSystem for MemoryFileSystem {
             size_bytes: file.len(),
             changed: file.changed,
             created_ns: Some(file.created_ns),
+            version: file.writes,
         })
     }
 

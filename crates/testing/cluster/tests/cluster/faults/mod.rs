@@ -5,6 +5,7 @@ mod dead_machine;
 mod deposed;
 mod disk;
 mod groups;
+pub(crate) mod journal;
 mod kills;
 mod last_copy;
 mod min_isr;

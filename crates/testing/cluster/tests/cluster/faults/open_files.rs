@@ -21,7 +21,7 @@ fn start(nodes: usize, limit: u64) -> Cluster {
     ClusterBuilder::new(nodes).open_files(limit).start().unwrap()
 }
 
-fn producer(cluster: &Cluster) -> FutureProducer {
+pub(super) fn producer(cluster: &Cluster) -> FutureProducer {
     let mut config = cluster.client();
     config
         .set("enable.idempotence", "true")
@@ -30,7 +30,7 @@ fn producer(cluster: &Cluster) -> FutureProducer {
 }
 
 /// Writes one record to each partition, and checks that it is acknowledged at `offset`.
-fn write_to_each(producer: &FutureProducer, topic: &str, partitions: i32, offset: i64) {
+pub(super) fn write_to_each(producer: &FutureProducer, topic: &str, partitions: i32, offset: i64) {
     let send = |partition| {
         let record = FutureRecord::<(), _>::to(topic).partition(partition).payload("value");
         producer.send_result(record).unwrap()

@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use anyhow::ensure;
 use cluster::{Cluster, ClusterBuilder, Node, TopicSpec, Workload, WorkloadSpec, klamm_binary, wait_until};
 
+use crate::faults::journal::{assert_records_return, with_records_only_in_journals};
 use crate::mirrors::sites::{Site, nodes};
 use crate::{PARTITIONS, TOPIC, verify};
 
@@ -26,6 +27,21 @@ fn combined_nodes_go_up_back_and_up_for_good() {
 #[ignore = "needs the binary of the last release"]
 fn isolated_roles_go_up_back_and_up_for_good() {
     upgrade(ClusterBuilder::separate(3, 3), &[3, 103]);
+}
+
+#[test]
+#[ignore = "needs the binary of the last release"]
+fn a_mistaken_start_of_the_last_release_after_a_power_cut_loses_nothing() {
+    let mut cluster = with_records_only_in_journals();
+    for id in 1..=3 {
+        start(&mut cluster, id, &release_in("KLAMM_LAST_RELEASE"));
+    }
+    for id in 1..=3 {
+        let node = cluster.node(id).unwrap();
+        assert!(!node.wait_for_exit(SECONDS).unwrap().success());
+        node.set_binary(&klamm_binary().unwrap());
+    }
+    assert_records_return(&mut cluster);
 }
 
 /// It waits for the default of `file.delete.delay.ms`, because an explicit value would also limit the time of undo.

@@ -1,0 +1,44 @@
+//! The journals of the data directories, as the logs come and go.
+
+use std::sync::Arc;
+
+use storage::{Journal, Log};
+use types::{BootId, TopicIdPartition, TopicPartition};
+
+use super::{LogManager, LogManagerError};
+
+impl LogManager {
+    /// The journal of an online directory.
+    pub(crate) fn journal(&self, at: usize) -> Result<&Arc<Journal>, LogManagerError> {
+        Ok(&self.online(at)?.journal)
+    }
+
+    /// Lets the journals take appends. Release 0.4 doesn't read them, so the cluster must be at level 5.
+    pub(crate) fn enable_journals(&self) {
+        let online = self.directories.iter().filter_map(|data| data.online());
+        online.for_each(|open| open.journal.enable());
+    }
+
+    /// Recreates the directories of new logs that a power cut has taken. Returns the logs that had no room.
+    ///
+    /// Without a power cut, a missing directory was removed, and may have had more records than the journal (UNCLEAN-3).
+    pub(super) fn recreate_new_logs(
+        &self,
+        at: usize,
+        boot: &BootId,
+    ) -> Result<Vec<(TopicIdPartition, TopicPartition)>, LogManagerError> {
+        let (directory, mut unmade) = (self.open_directory(at)?, Vec::new());
+        let logs = self.journal(at)?.new_logs();
+        if logs.is_empty() || directory.read_incarnation()?.is_some_and(|last| last.boot_id == *boot) {
+            return Ok(unmade);
+        }
+        for (id, name) in logs {
+            let (files, path) = (directory.shared_file_system(), directory.partition_path(&name));
+            match Log::recreate(&*files, &path, id.topic_id) {
+                Err(error) if error.is_passing() => unmade.push((id, name)),
+                made => made?,
+            }
+        }
+        Ok(unmade)
+    }
+}

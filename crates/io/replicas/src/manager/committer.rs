@@ -1,0 +1,166 @@
+//! Makes the logs of a data directory durable when their requests are due. Producers may be waiting for that.
+//!
+//! One commit of the journal runs at a time, and all logs that become due meanwhile share the next. A log that bypasses the journal
+//! syncs its own files on the directory's pool. Neither waits for the other, and no log waits for another one's sync.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep_until};
+use types::TopicIdPartition;
+
+use super::ReplicaManager;
+use crate::blocking::BlockingPool;
+use crate::sync_queue::SyncRequest;
+
+/// At most this many of the pool's threads run syncs that no acknowledgement waits for.
+const BACKGROUND_SYNCS: usize = 4;
+
+/// Starts a committer for each data directory.
+pub(super) fn start(replicas: &Arc<ReplicaManager>) {
+    for directory in 0..replicas.logs.directory_count() {
+        let committer = Committer {
+            replicas: Arc::clone(replicas),
+            directory,
+            // Syncs may take all threads of the directory's own pool.
+            journal_pool: replicas.pool.another(),
+            background: Arc::new(Semaphore::new(BACKGROUND_SYNCS)),
+            running: FuturesUnordered::new(),
+            next_commit: Vec::new(),
+            commit_since: None,
+            next_commit_since: None,
+            syncs: BTreeMap::new(),
+            sync_times: BTreeSet::new(),
+        };
+        tokio::spawn(committer.run());
+    }
+}
+
+enum Ended {
+    Commit(Vec<SyncRequest>),
+    Sync(SyncRequest),
+}
+
+struct Committer {
+    replicas: Arc<ReplicaManager>,
+    directory: usize,
+    journal_pool: BlockingPool,
+    background: Arc<Semaphore>,
+    running: FuturesUnordered<BoxFuture<'static, Ended>>,
+    next_commit: Vec<SyncRequest>,
+    /// The oldest request of the running commit. `None` if none runs.
+    commit_since: Option<Instant>,
+    next_commit_since: Option<Instant>,
+    /// For each log whose sync runs: the request that needs another one.
+    syncs: BTreeMap<TopicIdPartition, Option<SyncRequest>>,
+    sync_times: BTreeSet<(Instant, TopicIdPartition)>,
+}
+
+impl Committer {
+    async fn run(mut self) {
+        let shared = Arc::clone(&self.replicas.shared);
+        let Some(queue) = shared.sync_queues.get(self.directory) else {
+            return;
+        };
+        loop {
+            let (due, deadline) = queue.take_due();
+            for request in due {
+                if request.tail.is_bypassing() {
+                    // Once any sync has begun, appends go to the journal again, and need requests of their own. So look again.
+                    request.tail.end_requests();
+                    if request.tail.is_bypassing() {
+                        self.sync(request);
+                        continue;
+                    }
+                }
+                self.next_commit_since = self.next_commit_since.into_iter().chain([request.since]).min();
+                self.next_commit.push(request);
+            }
+            if self.commit_since.is_none() && !self.next_commit.is_empty() {
+                self.commit();
+            }
+            let oldest_sync = self.sync_times.first().map(|(since, _)| *since);
+            let taken = [self.commit_since, self.next_commit_since, oldest_sync];
+            queue.set_oldest_taken(taken.into_iter().flatten().min());
+            tokio::select! {
+                biased;
+                Some(ended) = self.running.next() => match ended {
+                    Ended::Commit(requests) => self.on_committed(requests),
+                    Ended::Sync(request) => self.on_synced(&request),
+                },
+                () = queue.changed() => {}
+                () = async { sleep_until(deadline.unwrap_or_else(Instant::now)).await }, if deadline.is_some() => {}
+            }
+        }
+    }
+
+    fn commit(&mut self) {
+        let requests = std::mem::take(&mut self.next_commit);
+        self.commit_since = self.next_commit_since.take();
+        let (journal, pool) = (
+            self.replicas.logs.journal(self.directory).ok().cloned(),
+            self.journal_pool.clone(),
+        );
+        self.running.push(Box::pin(async move {
+            let commit = move || {
+                requests.iter().for_each(|request| request.tail.end_requests());
+                if let Some(journal) = journal {
+                    journal.commit(requests.iter().map(|request| &*request.tail));
+                }
+                requests
+            };
+            Ended::Commit(pool.run(commit).await.unwrap_or_default())
+        }));
+    }
+
+    fn on_committed(&mut self, requests: Vec<SyncRequest>) {
+        self.commit_since = None;
+        for request in requests {
+            if request.is_urgent
+                && let Some(partition) = self.replicas.partition(request.id)
+                && !partition.try_count_synced_end()
+            {
+                let pool = self.replicas.pool_of(self.directory).clone();
+                tokio::spawn(async move { pool.run(move || partition.count_synced_end()).await });
+            }
+            if request.tail.is_bypassing() {
+                self.sync(request);
+            }
+        }
+    }
+
+    /// Starts a log's sync. Requests that arrive during a sync share the next one.
+    fn sync(&mut self, request: SyncRequest) {
+        if let Some(next) = self.syncs.get_mut(&request.id) {
+            let is_urgent = request.is_urgent;
+            next.get_or_insert(request).is_urgent |= is_urgent;
+            return;
+        }
+        self.syncs.insert(request.id, None);
+        self.sync_times.insert((request.since, request.id));
+        let (replicas, background, directory) =
+            (Arc::clone(&self.replicas), Arc::clone(&self.background), self.directory);
+        self.running.push(Box::pin(async move {
+            let _turn = match request.is_urgent {
+                true => None,
+                false => background.acquire().await.ok(),
+            };
+            if let Some(partition) = replicas.partition(request.id).filter(|_| request.tail.is_bypassing()) {
+                // A failed sync takes the directory offline. If the disk is full, the periodic sync retries.
+                replicas.pool_of(directory).run(move || drop(partition.flush())).await;
+            }
+            Ended::Sync(request)
+        }));
+    }
+
+    fn on_synced(&mut self, request: &SyncRequest) {
+        self.sync_times.remove(&(request.since, request.id));
+        if let Some(Some(next)) = self.syncs.remove(&request.id) {
+            self.sync(next);
+        }
+    }
+}

@@ -1,0 +1,329 @@
+//! Which files the journal has, which logs still need them, and where the next group goes.
+//!
+//! Time passes in *rounds* of the directory's periodic sync.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+
+use types::{Offset, TopicIdPartition};
+
+use crate::group::Sequence;
+use crate::head::Head;
+
+/// A file is checkpointed at this age, and an unused file is removed after as long. That is five minutes.
+const ROUNDS_MAX: u64 = 60;
+/// The least distance between two erasures, each of which syncs all logs. Deleted topics are gone within a minute (UNDO-3).
+const ROUNDS_BETWEEN_ERASURES: u64 = 8;
+
+/// The size of a journal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// The size of a file. A larger group gets a file of its own.
+    pub file_bytes: u64,
+    /// The number of files. Checkpoints begin at half of it.
+    pub files: usize,
+    /// A log with this many bytes waiting bypasses the journal. Writing them twice would cost more than a sync.
+    pub bypass_bytes: usize,
+}
+
+impl Limits {
+    /// The limits for a real disk: 256 MiB in all.
+    pub const DISK: Self = Self {
+        file_bytes: 8 << 20,
+        files: 32,
+        bypass_bytes: 128 << 10,
+    };
+
+    /// These limits on a volume of this size, of which the journal takes at most about a 32nd.
+    #[must_use]
+    pub fn on_volume(self, total_bytes: u64) -> Self {
+        let file_bytes = (total_bytes / 32 / self.files as u64).max(256 << 10);
+        Self {
+            file_bytes: self.file_bytes.min(file_bytes),
+            ..self
+        }
+    }
+
+    /// How much of one log may wait, if all logs have `waiting_bytes`. The largest logs bypass first, and a group stays below a file.
+    #[must_use]
+    pub fn most_waiting(&self, waiting_bytes: usize) -> usize {
+        let left = usize::try_from(self.file_bytes).unwrap_or(usize::MAX);
+        (left.saturating_sub(waiting_bytes) / 32).min(self.bypass_bytes)
+    }
+}
+
+/// The number in a file's name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub struct FileNumber(pub u64);
+
+/// Where a group is written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Place {
+    /// The file, which may not exist yet.
+    pub file: FileNumber,
+    /// The position in the file.
+    pub position: u64,
+    /// The group's number.
+    pub sequence: Sequence,
+}
+
+/// What becomes of a file that no log needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fate {
+    /// It is overwritten, which is cheaper to sync than a growing file.
+    Reused,
+    /// It is deleted, so that no old records stay in it.
+    Removed,
+    /// It is damaged, and stays for the operator.
+    Kept,
+}
+
+/// Records of a log that only the journal has durably.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Held {
+    /// Their offsets.
+    pub offsets: Range<Offset>,
+    /// Whether the topic's `flush.messages` or `flush.ms` relies on them.
+    pub is_promised: bool,
+}
+
+impl Held {
+    fn join(&mut self, later: &Self) {
+        self.offsets.end = self.offsets.end.max(later.offsets.end);
+        self.is_promised |= later.is_promised;
+    }
+}
+
+#[derive(Debug)]
+struct LiveFile {
+    number: FileNumber,
+    first: Sequence,
+    /// Where the next group goes. `None` once the file takes no more.
+    position: Option<u64>,
+    round: u64,
+    fate: Fate,
+    /// The logs that need the file.
+    held: BTreeMap<TopicIdPartition, Held>,
+    /// The logs whose entries are checkpointed. A replay still reads these, so they need a fence as well.
+    checkpointed: BTreeSet<TopicIdPartition>,
+}
+
+#[derive(Debug)]
+struct FreeFile {
+    number: FileNumber,
+    removed_in_round: u64,
+}
+
+/// The state of one journal.
+#[derive(Debug)]
+pub struct Ledger {
+    limits: Limits,
+    /// The head as it must be stored.
+    head: Head,
+    /// Oldest first.
+    live: VecDeque<LiveFile>,
+    free: Vec<FreeFile>,
+    next_sequence: Sequence,
+    next_file: FileNumber,
+    round: u64,
+    must_erase: bool,
+    erases_from_round: u64,
+}
+
+impl Ledger {
+    /// A ledger without files. `next_file` is above the numbers of all files in the directory.
+    #[must_use]
+    pub fn new(limits: Limits, head: Head, next_file: FileNumber) -> Self {
+        let highest = head.fences.values().copied().fold(head.first, Sequence::max);
+        Self {
+            limits,
+            head,
+            live: VecDeque::new(),
+            free: Vec::new(),
+            next_sequence: highest.next_run(),
+            next_file,
+            round: 0,
+            must_erase: false,
+            erases_from_round: 0,
+        }
+    }
+
+    /// Adds a file of an earlier process, whose entries follow with [`Self::hold`]. The files come in the order of their groups.
+    pub fn add_found(&mut self, number: FileNumber, groups: Range<Sequence>, fate: Fate) {
+        self.next_sequence = self.next_sequence.max(groups.end.next_run());
+        self.add(number, groups.start, None, fate);
+    }
+
+    fn add(&mut self, number: FileNumber, first: Sequence, position: Option<u64>, fate: Fate) {
+        self.live.push_back(LiveFile {
+            number,
+            first,
+            position,
+            round: self.round,
+            fate,
+            held: BTreeMap::new(),
+            checkpointed: BTreeSet::new(),
+        });
+    }
+
+    /// Finds room for a group, whose entries follow with [`Self::hold`]. `None` while the journal is full.
+    pub fn place(&mut self, bytes: u64) -> Option<Place> {
+        let fits = |position: &u64| *position == 0 || position + bytes <= self.limits.file_bytes;
+        if let Some(last) = self.live.back_mut() {
+            last.position = last.position.filter(fits);
+        }
+        if self.live.back().is_none_or(|last| last.position.is_none()) {
+            if self.live.len() >= self.limits.files {
+                return None;
+            }
+            let free = self.free.pop_if(|free| free.removed_in_round > self.round);
+            let number = free.map_or(self.next_file, |free| free.number);
+            self.next_file = self.next_file.max(FileNumber(number.0 + 1));
+            self.add(number, self.next_sequence, Some(0), Fate::Reused);
+        }
+        let (last, sequence) = (self.live.back_mut()?, self.next_sequence);
+        let position = last.position.replace(last.position? + bytes)?;
+        self.next_sequence = sequence.next();
+        Some(Place {
+            file: last.number,
+            position,
+            sequence,
+        })
+    }
+
+    /// Notes an entry of the newest file. It counts before its write, because a crash may leave it at any time after that.
+    pub fn hold(&mut self, log: TopicIdPartition, entry: Held) {
+        if let Some(last) = self.live.back_mut() {
+            let held = last.held.entry(log);
+            held.and_modify(|held| held.join(&entry)).or_insert(entry);
+        }
+    }
+
+    /// Notes that a group wasn't written for lack of space. The next one takes its place.
+    pub fn on_unwritten(&mut self, place: Place) {
+        self.next_sequence = self.next_sequence.next_run();
+        if let Some(position) = self.live.back_mut().and_then(|last| last.position.as_mut()) {
+            *position = place.position;
+        }
+    }
+
+    /// Notes that a log's own files are durable below `synced_end`.
+    pub fn on_synced(&mut self, log: TopicIdPartition, synced_end: Offset) {
+        for file in &mut self.live {
+            if file.held.get(&log).is_some_and(|held| held.offsets.end <= synced_end) {
+                file.held.remove(&log);
+                file.checkpointed.insert(log);
+            }
+        }
+    }
+
+    /// The records for which the log needs the journal.
+    #[must_use]
+    pub fn held(&self, log: TopicIdPartition) -> Option<Held> {
+        let mut all = self.live.iter().filter_map(|file| file.held.get(&log));
+        let mut held = all.next()?.clone();
+        all.for_each(|later| held.join(later));
+        Some(held)
+    }
+
+    /// Voids the log's entries. Returns whether it had any, in which case the head must be stored (JOURNAL-4).
+    pub fn fence(&mut self, log: TopicIdPartition) -> bool {
+        let mut has_entries = false;
+        for file in &mut self.live {
+            has_entries |= file.held.remove(&log).is_some() | file.checkpointed.remove(&log);
+        }
+        if has_entries && !bugs::is_planted(bugs::Bug::JournalWithoutFence) {
+            self.head.fences.insert(log, self.next_sequence);
+        }
+        has_entries
+    }
+
+    /// Asks for the removal of all present files, because they may have records of a deleted topic.
+    pub fn erase(&mut self) {
+        self.must_erase = true;
+    }
+
+    /// Gives up all files, which the next checkpoint frees.
+    pub fn erase_now(&mut self) {
+        (self.must_erase, self.erases_from_round) = (false, self.round + ROUNDS_BETWEEN_ERASURES);
+        self.live.iter_mut().for_each(LiveFile::give_up);
+        self.free.iter_mut().for_each(|free| free.removed_in_round = 0);
+    }
+
+    /// Begins a round, and returns the logs that must be synced in it. No commit may run.
+    pub fn begin_round(&mut self) -> BTreeSet<TopicIdPartition> {
+        self.round += 1;
+        if self.must_erase && self.round >= self.erases_from_round {
+            self.erase_now();
+        }
+        let excess = match self.live.len() {
+            count if 2 * count >= self.limits.files => count - self.limits.files / 4,
+            _ => 0,
+        };
+        let mut due = BTreeSet::new();
+        for (at, file) in self.live.iter_mut().enumerate() {
+            let is_old = self.round >= file.round + ROUNDS_MAX;
+            if is_old && file.position.is_some() {
+                file.give_up();
+            }
+            if at < excess || is_old || file.fate != Fate::Reused {
+                due.extend(file.held.keys());
+            }
+        }
+        due
+    }
+
+    /// The number of the oldest files that no log needs.
+    #[must_use]
+    pub fn unneeded(&self) -> usize {
+        let is_early = bugs::is_planted(bugs::Bug::JournalFreedEarly);
+        let is_unneeded = |file: &&LiveFile| file.position.is_none() && (file.held.is_empty() || is_early);
+        self.live.iter().take_while(is_unneeded).count()
+    }
+
+    /// The head that frees the `count` oldest files.
+    #[must_use]
+    pub fn head_without(&self, count: usize) -> Head {
+        let mut head = self.head.clone();
+        head.first = self.live.get(count).map_or(self.next_sequence, |file| file.first);
+        head.fences.retain(|_, fence| *fence > head.first);
+        head
+    }
+
+    /// Frees the `count` oldest files, once the head with this `first` is durable (JOURNAL-3). Returns the files to remove or keep.
+    pub fn free(&mut self, count: usize, first: Sequence) -> Vec<(FileNumber, Fate)> {
+        self.head.fences.retain(|_, fence| *fence > first);
+        let mut leaving = Vec::new();
+        for LiveFile { number, fate, .. } in self.live.drain(..count) {
+            match fate {
+                Fate::Reused => self.free.push(FreeFile {
+                    number,
+                    removed_in_round: self.round + ROUNDS_MAX,
+                }),
+                Fate::Removed | Fate::Kept => leaving.push((number, fate)),
+            }
+        }
+        let unused = self.free.extract_if(.., |free| free.removed_in_round <= self.round);
+        leaving.extend(unused.map(|free| (free.number, Fate::Removed)));
+        leaving
+    }
+
+    /// Whether a replay would read no file.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.live.is_empty()
+    }
+}
+
+impl LiveFile {
+    fn give_up(&mut self) {
+        self.position = None;
+        if self.fate == Fate::Reused {
+            self.fate = Fate::Removed;
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "ledger_tests.rs"]
+mod tests;

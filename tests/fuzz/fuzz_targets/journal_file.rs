@@ -1,0 +1,13 @@
+//! Arbitrary bytes as a file of the journal.
+
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+
+#[allow(dead_code)]
+#[path = "../../../crates/logic/journal/tests/fuzz/any_file.rs"]
+mod any_file;
+
+fuzz_target!(|input: &[u8]| {
+    any_file::read(input);
+});
