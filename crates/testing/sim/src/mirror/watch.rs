@@ -101,7 +101,7 @@ impl Written<'_> {
     }
 
     /// Whether a later visible record has the same key.
-    pub(super) fn is_replaced(self, record: &Record) -> bool {
+    pub(crate) fn is_replaced(self, record: &Record) -> bool {
         let replaces = |later: &Record| later.offset > record.offset && later.key == record.key;
         self.batches(record.offset)
             .any(|batch| records_of(&batch).iter().any(replaces) && self.is_visible(&batch))
