@@ -334,6 +334,10 @@ impl Log {
         let own_epoch = only.map(|batch| batch.header.leader_epoch);
         let second = declared_size(bytes).and_then(|size| BatchHeader::parse(bytes.get(size..)?).ok());
         let is_kept = (input.kept_writes || end <= input.recovery_point) && (start < end || !is_open);
+        if !is_kept && !input.kept_writes && bytes.iter().take(BATCH_HEADER_BYTES).all(|byte| *byte == 0) {
+            // The usual trace of a power cut: the file's new size has reached the disk, and its new bytes haven't.
+            return Ok(false);
+        }
         tracing::warn!(
             path = %self.segments.active().path().display(), byte_position = damage.bytes.start, offset = %start,
             reason = damage.reason,
