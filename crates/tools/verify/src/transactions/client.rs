@@ -30,6 +30,9 @@ const READS_MAX: usize = 1_000;
 const READ_MS_MAX: u64 = 300;
 /// The pause after an error.
 const BACKOFF: Duration = Duration::from_millis(100);
+/// A copy job replaces its consumer after this many failures in a row to fetch its offsets. After all brokers were down,
+/// a consumer of librdkafka 2.12 may never reach its coordinator again. A fault of the cluster stops the new one, too.
+const RESUMES_PER_CONSUMER: u32 = 3;
 /// The `transaction.timeout.ms` of the transaction that `leave_orphan` leaves open at the end of the run. One second is
 /// the lowest value that librdkafka accepts.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -62,6 +65,7 @@ pub(super) struct Client {
     recorder: Recorder,
     signals: Arc<Signals>,
     reader: Reader,
+    failed_resumes: u32,
     random: SmallRng,
     begun: u32,
     /// The open transaction, if any. It is kept so that the history can name it after an error.
@@ -77,6 +81,7 @@ impl Client {
             recorder: recorder.clone(),
             signals,
             reader: reader(number, plan, recorder)?,
+            failed_resumes: 0,
             random: SmallRng::seed_from_u64(seed ^ u64::from(number)),
             begun: 0,
             current: None,
@@ -218,7 +223,13 @@ impl Client {
     /// Makes a copy job continue reading at its committed offsets.
     fn resume(&mut self) -> Result<()> {
         if self.is_copy_job() {
-            self.reader.resume()?;
+            if self.failed_resumes == RESUMES_PER_CONSUMER {
+                let new = reader(self.number, &self.plan, &self.recorder)?;
+                std::mem::replace(&mut self.reader, new).abandon();
+                self.failed_resumes = 0;
+            }
+            self.reader.resume().inspect_err(|_| self.failed_resumes += 1)?;
+            self.failed_resumes = 0;
             self.recorder
                 .transaction(TransactionEvent::OffsetsFetched(self.number, self.reader.positions()));
         }

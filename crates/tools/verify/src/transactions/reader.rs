@@ -12,7 +12,7 @@ use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use terminal::relay::CreateClient as _;
 
 use super::value;
-use crate::closing::{CloseWatch, close_and_check, watched};
+use crate::closing::{CloseWatch, close, close_and_check, watched};
 use crate::plan::Plan;
 use crate::recorder::Recorder;
 
@@ -152,6 +152,12 @@ impl Reader {
     /// Closes the consumer. The cluster must answer the probe that the last `resume` has committed.
     pub(super) fn close(self, who: &str) {
         close_and_check(self.consumer, who, &self.recorder);
+    }
+
+    /// Closes the consumer in the background, without a check. Faults may still be going on.
+    pub(super) fn abandon(self) {
+        let consumer = self.consumer;
+        let _ = std::thread::Builder::new().spawn(move || close(consumer));
     }
 
     fn committed_up_to(&self, last: i32) -> Result<Vec<u64>> {
