@@ -6,10 +6,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 
+/// The profile of all builds. A `--config` after cargo's subcommand discards those before it, so it has to repeat this one.
+pub(crate) const PROFILE: [&str; 2] = ["--config", ".cargo/tests.toml"];
+
 /// A call of cargo in the workspace. Spaces separate the arguments.
 pub(crate) fn cargo(root: &Path, arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO"));
-    command.args(["--config", ".cargo/tests.toml"]);
+    command.args(PROFILE);
     command.args(arguments.split(' ')).current_dir(root);
     // `cargo run` has set these variables for xtask. Build scripts of libraries watch some of them, so they would run
     // again whenever cargo is called from a shell after it was called from here.

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use clap::{Args, ValueEnum};
 
-use crate::cargo::{Steps, cargo, run};
+use crate::cargo::{PROFILE, Steps, cargo, run};
 use crate::klamm_binary::{Profile, klamm_binary};
 use crate::metadata::default_members;
 
@@ -113,7 +113,7 @@ pub(crate) fn test(root: &Path, options: &Options) -> anyhow::Result<()> {
     }
     let test_group = |group: &Group| {
         let mut tests = group.cargo_test(root, options)?;
-        tests.args([
+        tests.args(PROFILE).args([
             "--no-fail-fast",
             "--config",
             RUNNER,
