@@ -199,9 +199,18 @@ fn verify_judges_an_ordered_queue_through_a_kill_and_sees_a_record_that_came_too
     );
 }
 
-/// Cuts the power of all nodes at once, under load.
-fn power_cut_of_all(out: &Path, more: &[&str]) -> (Output, serde_json::Value) {
-    let faults = ["--chaos", "power-all", "--nodes", "3", "--faults", "1", "--every", "3s"];
+/// Cuts the power of all nodes at once, under load, and does that `cuts` times.
+fn power_cut_of_all(out: &Path, cuts: &str, more: &[&str]) -> (Output, serde_json::Value) {
+    let faults = [
+        "--chaos",
+        "power-all",
+        "--nodes",
+        "3",
+        "--faults",
+        cuts,
+        "--every",
+        "2s",
+    ];
     let load = [
         "--consumers",
         "0",
@@ -224,13 +233,14 @@ fn a_power_cut_of_all_nodes_costs_what_was_not_synced_and_nothing_that_was() {
     }
     let folder = tempfile::tempdir().unwrap();
     // For power cuts, `klamm verify` gives its topic `flush.messages=1` by default, so no record may be lost.
-    let (run, summary) = power_cut_of_all(&folder.path().join("synced"), &[]);
+    let (run, summary) = power_cut_of_all(&folder.path().join("synced"), "1", &[]);
     assert!(run.status.success(), "{}", text(&run));
     assert_eq!(summary["kinds"][0]["kind"], "power-all");
     assert!(summary["totals"]["acked"].as_u64().unwrap() > 1_000, "{summary}");
     // Without syncs, records must be lost. This proves that the power cut and the check work.
+    // The journal is still committed every second, and a single cut right after a commit would lose nothing.
     let never = ["--topic-config", "flush.messages=9223372036854775807"];
-    let (run, summary) = power_cut_of_all(&folder.path().join("unsynced"), &never);
+    let (run, summary) = power_cut_of_all(&folder.path().join("unsynced"), "5", &never);
     assert!(!run.status.success(), "{}", text(&run));
     let broken = |id: &str| {
         let properties = summary["properties"].as_array().unwrap();
