@@ -4,6 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
+// The module is shared with the tests of `journal`, and this target uses only a part of it.
 #[allow(dead_code)]
 #[path = "../../../crates/logic/journal/tests/fuzz/any_file.rs"]
 mod any_file;
