@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use storage::{Journal, Log};
+use storage::{Journal, Log, LogConfig};
 use types::{BootId, TopicIdPartition, TopicPartition};
 
 use super::{LogManager, LogManagerError};
@@ -17,6 +17,23 @@ impl LogManager {
     pub(crate) fn enable_journals(&self) {
         let online = self.directories.iter().filter_map(|data| data.online());
         online.for_each(|open| open.journal.enable());
+    }
+
+    /// Gives an unopened log the records that only the journal has, before it leaves its place (UNOPENED-3).
+    pub(super) fn replay_unopened(
+        &self,
+        at: usize,
+        id: TopicIdPartition,
+        name: &TopicPartition,
+    ) -> Result<(), LogManagerError> {
+        let (directory, journal) = (self.open_directory(at)?, self.journal(at)?);
+        let input = self.unopened.lock().get(&(id, at)).map(|log| log.input);
+        if let Some(input) = input.filter(|_| journal.awaits_replay(id)) {
+            let (files, path) = (directory.shared_file_system(), directory.partition_path(name));
+            let (config, link) = (LogConfig::without_retention(), journal.link(id, name.topic.clone()));
+            Log::open_with(files, &path, id.topic_id, config, input, Some(link))?;
+        }
+        Ok(())
     }
 
     /// Recreates the directories of new logs that a power cut has taken. Returns the logs that had no room.

@@ -50,14 +50,23 @@ impl LogManager {
     /// Blocks on the disk.
     ///
     /// # Errors
-    /// A disk error. Some of the logs may be set aside.
-    pub fn set_aside(&self, at: usize, notes: Vec<SetAsideNote>) -> Result<(), LogManagerError> {
-        let (awaited, mut leaving) = (self.awaits_rewriting(at), Vec::new());
-        for note in &notes {
+    /// A disk error. Some of the logs may be set aside. An unopened log stays while its disk has no room for the records
+    /// that only the journal has, unless its topic was deleted or its replica has moved.
+    pub fn set_aside(&self, at: usize, mut notes: Vec<SetAsideNote>) -> Result<(), LogManagerError> {
+        let id_of = |note: &SetAsideNote| {
+            let partition = note.partition.partition;
+            note.topic_id.map(|topic_id| TopicIdPartition { topic_id, partition })
+        };
+        let (awaited, mut leaving, mut failure) = (self.awaits_rewriting(at), Vec::new(), None);
+        notes.retain(|note| {
             self.forget(at);
-            if let Some(topic_id) = note.topic_id {
-                let partition = note.partition.partition;
-                let id = TopicIdPartition { topic_id, partition };
+            let replayed = id_of(note).map_or(Ok(()), |id| self.replay_unopened(at, id, &note.partition));
+            // Deleting these logs may be the only way to get room. Their notes claim no end offset.
+            let is_unwanted = note.kept.is_some() || note.moved.is_some();
+            is_unwanted || replayed.map_err(|error| failure = Some(error)).is_ok()
+        });
+        for note in &notes {
+            if let Some(id) = id_of(note) {
                 self.unopened.lock().remove(&(id, at));
                 leaving.push((id, &note.partition));
             }
@@ -70,7 +79,7 @@ impl LogManager {
         if awaited {
             self.catch_up_unless_waiting(at);
         }
-        Ok(())
+        failure.map_or(Ok(()), Err)
     }
 
     /// Sets directories aside that the partition count of directory `at` doesn't include.

@@ -6,6 +6,8 @@
 //! - UNOPENED-2: if a directory has no incarnation file (boot id and broker epoch), a sync may have failed in it.
 //!   Opening its logs then writes their unsynced records again (REC-4 of `storage`). The incarnation file is created
 //!   only after these logs are open. So if this process stops before that, the next process still rewrites the records.
+//! - UNOPENED-3: the journal may have the only copy of such a log's last records. So the log is replayed before it is
+//!   set aside, and stays in its place until there is room for that.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -60,6 +62,15 @@ impl LogManager {
         closed
             .map(|((id, at), log)| (*id, log.partition.clone(), *at))
             .collect()
+    }
+
+    /// The unopened logs of this name in directory `at`, of any topic id.
+    pub(super) fn unopened_named(&self, at: usize, name: &TopicPartition) -> Vec<TopicIdPartition> {
+        let unopened = self.unopened.lock();
+        let named = unopened
+            .iter()
+            .filter(|((_, place), log)| *place == at && !log.is_open && log.partition == *name);
+        named.map(|((id, _), _)| *id).collect()
     }
 
     /// Whether directory `at` holds an unopened log of this replica.

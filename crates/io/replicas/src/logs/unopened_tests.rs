@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use records::{BatchBuilder, NewRecord};
 use storage::testing::{MemoryFileSystem, Operation};
-use storage::{FileSystem, Log, LogConfig};
+use storage::{FileSystem, KeptNote, Log, LogConfig, OpenMode, SetAsideNote};
 use types::{BootId, BrokerEpoch, BrokerId, PartitionIndex, TopicName, Uuid};
 
 use super::*;
@@ -156,4 +156,70 @@ fn a_log_that_opened_late_leaves_the_checkpoints_when_it_is_removed() {
     drop(logs.create(1, &name, id, LogConfig::default(), NOW).unwrap());
     let _not_run = logs.retire(1, &[(name, id.topic_id)]).unwrap();
     assert!(logs.with_unopened(1, Checkpoint::HighWatermark, &[]).is_empty());
+}
+
+/// A disk after a power cut. Only the journal has the five records of the log in the second directory.
+fn with_records_in_the_journal() -> MemoryFileSystem {
+    let disk = MemoryFileSystem::new();
+    let (logs, _) = life(&disk);
+    logs.enable_journals();
+    let (name, id) = replica();
+    let mut log = logs.create(1, &name, id, LogConfig::default(), NOW).unwrap();
+    append(&mut log, 5);
+    logs.journal(1).unwrap().commit([&**log.log_tail()].into_iter());
+    assert_eq!(log.durable_end(), Offset(5));
+    drop((log, logs));
+    disk.kill();
+    let segment = Path::new("/two/a-0/00000000000000000000.log");
+    disk.open(segment, OpenMode::READ_WRITE).unwrap().set_len(0).unwrap();
+    disk.remove_file(Path::new("/two/klamm.incarnation")).unwrap();
+    disk
+}
+
+#[test]
+fn a_log_is_set_aside_only_with_the_records_that_the_journal_has() {
+    let (name, id) = replica();
+    let namesake = TopicIdPartition {
+        topic_id: topic_id_of("b"),
+        ..id
+    };
+    for is_name_needed in [false, true] {
+        let disk = with_records_in_the_journal();
+        disk.fail(Operation::Write, "/two/a-0/0000", io::ErrorKind::StorageFull);
+        let (logs, _) = life(&disk);
+        let leave = || {
+            if is_name_needed {
+                return logs.create(1, &name, namesake, LogConfig::default(), NOW).map(drop);
+            }
+            logs.set_aside(1, vec![SetAsideNote::new(name.clone(), Some(id.topic_id), "unknown")])
+        };
+        assert!(leave().is_err_and(|error| error.is_passing()));
+        assert_eq!(logs.directory_of_unopened(id), Some(1));
+        disk.heal();
+        leave().unwrap();
+        drop(logs);
+        disk.power_cut(1);
+        let (logs, _) = life(&disk);
+        let [(at, aside)] = logs.set_aside_logs().try_into().unwrap();
+        assert_eq!(
+            logs.open_set_aside(at, &aside, NOW).unwrap().log_end_offset(),
+            Offset(5)
+        );
+    }
+}
+
+/// Its deletion may be the only way to get room.
+#[test]
+fn the_log_of_a_deleted_topic_needs_no_room_for_the_journals_records() {
+    let (name, id) = replica();
+    let disk = with_records_in_the_journal();
+    disk.fail(Operation::Write, "/two/a-0/0000", io::ErrorKind::StorageFull);
+    let (logs, _) = life(&disk);
+    let kept = Some(KeptNote {
+        end: None,
+        is_synced: false,
+    });
+    let note = SetAsideNote::new(name, Some(id.topic_id), "deleted");
+    logs.set_aside(1, vec![SetAsideNote { kept, ..note }]).unwrap();
+    assert_eq!(logs.directory_of_unopened(id), None);
 }

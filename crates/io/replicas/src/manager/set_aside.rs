@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use metadata::proto::{Finding, FindingKind};
 use storage::{CheckpointedOffsets, SetAsideLog, SetAsideNote};
@@ -60,6 +61,8 @@ impl ReplicaManager {
         self.has_set_aside.notify_one();
         if let Some(Err(error)) = &done {
             logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
+            // An unopened log is tried again, because its replay may only lack room (UNOPENED-3).
+            self.retries_missing.fetch_or(error.is_passing(), Ordering::AcqRel);
         }
         matches!(done, Some(Ok(())))
     }

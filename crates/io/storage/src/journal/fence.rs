@@ -28,7 +28,8 @@ impl Journal {
         self.store_fences()
     }
 
-    /// Fences logs that are about to be deleted or set aside. Their flushes must have ended. Blocks on the disk.
+    /// Fences logs that are about to be deleted or set aside. Their flushes must have ended. Entries that [await their
+    /// replay](Self::awaits_replay) are lost. Blocks on the disk.
     ///
     /// A log is synced only if its topic relies on that, because a deletion shouldn't wait for the disk. A full disk must not prevent
     /// a deletion, so the fences may stay unstored until [`Self::store_fences`].
@@ -38,10 +39,6 @@ impl Journal {
     pub fn release(&self, logs: &[(TopicIdPartition, &TopicPartition)]) -> Result<(), LogError> {
         let mut has_new_log = false;
         for (id, name) in logs {
-            if self.found.lock().contains_key(id) {
-                let effect = "the log may lack the last records before a power cut";
-                tracing::warn!(partition = %name, effect, "a log is removed before the journal's replay had room");
-            }
             let held = self.ledger.lock().held(*id);
             if let Some(held) = held.filter(|held| held.is_promised) {
                 self.sync_log(&self.health.path().join(name.to_string()), held.offsets.start)?;

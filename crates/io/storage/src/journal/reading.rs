@@ -196,6 +196,12 @@ impl Journal {
             .is_some_and(|held| held.offsets.end > offset)
     }
 
+    /// Whether the start has found entries of the log, which hasn't been opened since.
+    #[must_use]
+    pub fn awaits_replay(&self, id: TopicIdPartition) -> bool {
+        self.found.lock().contains_key(&id)
+    }
+
     /// Notes that a log is open. Its entries beyond `log_end` couldn't be replayed, and must not continue the log later.
     pub(crate) fn on_opened(
         &self,
