@@ -22,15 +22,17 @@ class Cluster:
         self.brokers = brokers
         self.bootstrap = ",".join(map(str, brokers.values()))
         self.topics: dict[str, int] = {}
+        self.options = ["-b", self.bootstrap]
+        self.patience = 30
 
     def klamm(self, *arguments: str, stdin: str = "") -> Outcome:
-        command = [self.lab.binary, *arguments, "-b", self.bootstrap]
+        command = [self.lab.binary, *arguments, *self.options]
         # The caller's profiles must not apply.
         environment = os.environ | {"XDG_CONFIG_HOME": str(self.lab.data)}
         try:
-            done = subprocess.run(command, input=stdin, env=environment, capture_output=True, text=True, timeout=30)
+            done = subprocess.run(command, input=stdin, env=environment, capture_output=True, text=True, timeout=self.patience)
         except subprocess.TimeoutExpired:
-            return Outcome(False, "no answer within 30 s")
+            return Outcome(False, f"no answer within {self.patience} s")
         return Outcome(done.returncode == 0, done.stdout + done.stderr)
 
     def change(self, *arguments: str, stdin: str = "") -> None:

@@ -36,11 +36,10 @@ class Node:
         self.folder = lab.data / f"node{id}"
         self.folder.mkdir()
         self.properties = lab.logs / f"node{id}.properties"
+        self.binary = lab.binary
 
     def start(self) -> None:
-        self.process = self._lab.spawn(
-            f"node{self.id}", *self.cgroup.enter(), *self.link.enter, self._lab.binary, "server", self.properties
-        )
+        self.process = self._lab.spawn(f"node{self.id}", *self.cgroup.enter(), *self.link.enter, self.binary, "server", self.properties)
 
     def kill(self) -> None:
         self.process.kill()

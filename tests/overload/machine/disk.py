@@ -16,13 +16,13 @@ SECTOR = 512
 
 
 class Disk:
-    def __init__(self, lab: Lab, folder: Path, cgroup: Cgroup) -> None:
+    def __init__(self, lab: Lab, folder: Path, cgroup: Cgroup, size_bytes: int = 24 << 30, inodes: int = 20_000) -> None:
         self._lab = lab
         self._folder = folder
         self._cgroup = cgroup
         image = folder.with_suffix(".img")
-        run("truncate", "--size=24G", image)
-        run("mkfs.ext4", "-q", "-N", 20_000, "-E", "lazy_journal_init=1", image)
+        run("truncate", f"--size={size_bytes}", image)
+        run("mkfs.ext4", "-q", "-N", inodes, "-E", "lazy_journal_init=1", image)
         lower = self._attach(image)
         upper = self._attach(lower)
         self._throttled = Path("/sys/block", lower.name)

@@ -25,6 +25,13 @@ class Link:
         for device in ("lo", "eth0"):
             run(*self.enter, "ip", "link", "set", device, "up")
 
+    def unplug(self) -> None:
+        """Drops all packets in both directions. The node's own interface stays up, so it gets no error."""
+        run("ip", "link", "set", self._port, "nomaster")
+
+    def plug_in(self) -> None:
+        run("ip", "link", "set", self._port, "master", "hub")
+
     def limit(self, mbit: int, queue_ms: int) -> None:
         """Limits both directions. A full queue holds the traffic of `queue_ms`."""
         rule = f"root tbf rate {mbit}mbit burst 128k latency {queue_ms}ms".split()
