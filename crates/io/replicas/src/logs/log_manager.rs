@@ -288,13 +288,8 @@ impl LogManager {
         let (input, cleaned) = self.input_of(at, id, now);
         let path = directory.partition_path(partition);
         if !self.is_unopened(at, id) {
-            // The removal of an earlier replica, or of another topic's unopened log, may have failed.
-            let mut leaving = vec![(id, partition)];
-            for namesake in self.unopened_named(at, partition) {
-                self.replay_unopened(at, namesake, partition)?;
-                leaving.push((namesake, partition));
-            }
-            self.journal(at)?.release(&leaving)?;
+            // The removal of an earlier replica may have failed.
+            self.journal(at)?.release(&[(id, partition)])?;
             self.clear_place(at, partition, Some(id.topic_id))?;
         }
         let (files, journal) = (directory.shared_file_system(), self.journal(at)?);

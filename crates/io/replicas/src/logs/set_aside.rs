@@ -60,10 +60,15 @@ impl LogManager {
         let (awaited, mut leaving, mut failure) = (self.awaits_rewriting(at), Vec::new(), None);
         notes.retain(|note| {
             self.forget(at);
-            let replayed = id_of(note).map_or(Ok(()), |id| self.replay_unopened(at, id, &note.partition));
-            // Deleting these logs may be the only way to get room. Their notes claim no end offset.
-            let is_unwanted = note.kept.is_some() || note.moved.is_some();
-            is_unwanted || replayed.map_err(|error| failure = Some(error)).is_ok()
+            match id_of(note).map_or(Ok(()), |id| self.replay_unopened(at, id, &note.partition)) {
+                // Deleting these logs may be the only way to get room. Their notes claim no end offset.
+                Err(error) if error.is_passing() && (note.kept.is_some() || note.moved.is_some()) => {
+                    let effect = "the log lacks its last records from before a power cut";
+                    logging::warn!(partition = %note.partition, %error, effect, "no room to replay a removed log");
+                    true
+                }
+                replayed => replayed.map_err(|error| failure = Some(error)).is_ok(),
+            }
         });
         for note in &notes {
             if let Some(id) = id_of(note) {

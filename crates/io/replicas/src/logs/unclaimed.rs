@@ -47,6 +47,10 @@ impl LogManager {
         reused: Option<TopicId>,
     ) -> Result<(), LogManagerError> {
         let directory = self.open_directory(at)?;
+        for unopened in self.unopened_named(at, partition) {
+            self.replay_unopened(at, unopened, partition)?;
+            self.journal(at)?.release(&[(unopened, partition)])?;
+        }
         if !directory.has_partition(partition)? {
             return Ok(());
         }

@@ -183,15 +183,15 @@ fn a_log_is_set_aside_only_with_the_records_that_the_journal_has() {
         topic_id: topic_id_of("b"),
         ..id
     };
-    for is_name_needed in [false, true] {
+    for reason in ["unknown", "a new topic", "a rescue"] {
         let disk = with_records_in_the_journal();
         disk.fail(Operation::Write, "/two/a-0/0000", io::ErrorKind::StorageFull);
         let (logs, _) = life(&disk);
-        let leave = || {
-            if is_name_needed {
-                return logs.create(1, &name, namesake, LogConfig::default(), NOW).map(drop);
-            }
-            logs.set_aside(1, vec![SetAsideNote::new(name.clone(), Some(id.topic_id), "unknown")])
+        let note = SetAsideNote::new(name.clone(), Some(id.topic_id), reason);
+        let leave = || match reason {
+            "a new topic" => logs.create(1, &name, namesake, LogConfig::default(), NOW).map(drop),
+            "a rescue" => logs.clear_place(1, &name, None),
+            _ => logs.set_aside(1, vec![note.clone()]),
         };
         assert!(leave().is_err_and(|error| error.is_passing()));
         assert_eq!(logs.directory_of_unopened(id), Some(1));

@@ -61,8 +61,9 @@ impl ReplicaManager {
         self.has_set_aside.notify_one();
         if let Some(Err(error)) = &done {
             logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
-            // An unopened log is tried again, because its replay may only lack room (UNOPENED-3).
-            self.retries_missing.fetch_or(error.is_passing(), Ordering::AcqRel);
+            // The replay of an unopened log may lack a file descriptor (UNOPENED-3). A full disk retries when it has room.
+            let is_due = error.is_passing() && !self.logs.health(directory).is_full();
+            self.retries_missing.fetch_or(is_due, Ordering::AcqRel);
         }
         matches!(done, Some(Ok(())))
     }
