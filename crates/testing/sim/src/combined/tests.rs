@@ -63,7 +63,7 @@ fn the_deliberate_bug_between_a_deletion_and_a_rescue_is_found() {
     assert_found(
         Bug::RescueIgnoresId,
         &["KEEP"],
-        6,
+        38,
         |nth| nth_with(nth, &[Undo], &[Mirror, Bucket]),
         chaos,
     );

@@ -203,10 +203,12 @@ impl Course<'_, '_> {
                 sites.worlds[site]
                     .replicas
                     .iter()
-                    .any(|it| it.id == id && it.last_stable_offset > Offset::ZERO)
+                    .any(|it| it.id == id && it.is_leader && it.last_stable_offset >= it.log_end)
             })?;
             let written = self.sites.written((site, id));
-            let is_visible = written.batches(Offset::ZERO).next().map(|it| written.is_visible(&it));
+            // As in Kafka, the marker of a transaction in the deleted topic may reach the namesake first. It ends nothing there.
+            let first = written.batches(Offset::ZERO).find(|it| !it.header.is_control());
+            let is_visible = first.map(|it| written.is_visible(&it));
             ensure(is_visible == Some(is_committed), "TXN-1", || {
                 format!("the producer was told committed={is_committed}, but {name} has visible={is_visible:?}")
             })?;

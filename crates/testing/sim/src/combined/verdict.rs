@@ -91,7 +91,9 @@ impl Course<'_, '_> {
                 {
                     let is_visible = written.is_visible(&batch);
                     // MIR-3: a mirror aborts an open transaction whose records compaction has removed on the source.
-                    let is_replaced = || records_of(&batch).iter().all(|it| written.is_replaced(it));
+                    // Its marker takes the offset of a removed batch.
+                    let is_replaced =
+                        || batch.header.is_control() || records_of(&batch).iter().all(|it| written.is_replaced(it));
                     if self.home == B && !is_visible && written.is_compacted() && is_replaced() {
                         continue;
                     }
