@@ -42,6 +42,8 @@ section_build() {
   check actionlint actionlint
   install_python_tools
   check 'ruff, mypy and shellcheck of tests/overload' bash tests/overload/run.sh lint
+  install_java
+  check 'the linters and the rules of tests/soak' bash tests/soak/run.sh lint
   check 'ruff, mypy and shellcheck of tests/scale' bash tests/scale/run.sh lint
   check 'ruff, mypy and shellcheck of the released calls' bash tests/upgrade/calls/run.sh lint
 }

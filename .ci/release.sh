@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores. With PACKAGES=DIR, the sections test the files of `cargo xtask release` in DIR instead.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic keeping processes damage queues ordered mirror bucket stores trust combined balance scale hosts growth costs overload differ clients schemas console image packages kubernetes upgrade ports)
+sections=(build logic keeping processes damage queues ordered mirror bucket stores trust combined balance scale hosts growth costs overload soak differ clients schemas console image packages kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -193,6 +193,18 @@ section_overload() {
   install_python_tools
   use_shipped_binary
   step scenarios bash tests/overload/run.sh
+}
+
+# Ten minutes of the soak test. It builds the last release once.
+section_soak() {
+  install_faults
+  install_java
+  install git git
+  install openssl openssl
+  install_python_tools
+  install_promtool
+  use_shipped_binary
+  step 'cargo xtask soak' cargo xtask soak --duration 10m --report "$CARGO_TARGET_DIR/soak.html"
 }
 
 # The same requests go to a running Apache Kafka and to Klamm.

@@ -5,6 +5,7 @@
 //! * `layers` and `file-length` check rules for which there is no other tool.
 //! * `sim` runs the deterministic simulation with any number of seeds. Its tests run 155.
 //! * `chaos` runs `klamm verify` with every kind of fault that the machine supports.
+//! * `soak` runs a cluster under production limits for a long time, with `tests/soak/run.sh`.
 //! * `bench` compares the speed of Klamm and Apache Kafka, and writes docs/reference/figures.md.
 //! * `docs` writes the generated pages from the tables in the code, and builds the manual's site.
 //! * `package` builds the files that docs/guide/install.md describes.
@@ -26,6 +27,7 @@ mod metadata;
 mod package;
 mod purity;
 mod sim;
+mod soak;
 mod sources;
 mod table;
 mod test;
@@ -166,6 +168,13 @@ enum Command {
     },
     /// Write all files of a release; publishes nothing
     Release(package::ReleaseOptions),
+    /// Run three nodes under production limits, with changing load and faults, and write a report; needs root
+    #[command(disable_help_flag = true)]
+    Soak {
+        /// Options of tests/soak/run.sh, such as --duration 90m; `soak --help` lists them
+        #[arg(allow_hyphen_values = true)]
+        options: Vec<String>,
+    },
     /// Test clients of other languages with a real cluster
     Compat {
         /// Options and parts of tests/compat/run.sh, or `diff` with those of tests/compat/diff/run.sh
@@ -272,6 +281,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Docs { site_only } => docs::docs(&root, site_only),
         Command::Package { kinds, out } => package::package(&root, &kinds, out),
         Command::Release(options) => package::release(&root, options),
+        Command::Soak { options } => soak::soak(&root, &options),
         Command::Compat { parts } => compat::compat(&root, &parts),
     }
 }

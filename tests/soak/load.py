@@ -1,0 +1,151 @@
+"""The Java clients, and the phases of their load. clients/Soak.java describes the commands and the output."""
+
+import random
+import subprocess
+import threading
+from contextlib import nullcontext, suppress
+from typing import NamedTuple
+
+from lab import MB, Aborted, Lab
+from secured import SecuredNodes
+from story import Span, Story
+
+SCHEMA = '{"type":"record","name":"Payment","fields":[{"name":"id","type":"long"}]}'
+# The longest time without progress, in seconds, while there is no fault. Groups may wait for the session or the lock of a member.
+WAITS_MAX = {"write": 20, "transaction": 20, "read": 60, "queue": 90}
+# No fault takes more than one node, so the others must go on.
+FAULT_SECONDS_MAX = 60
+# Java reports a failed transaction up to this long after the fault.
+AFTERMATH_SECONDS = 60
+# What a peak or a replay explains. A replay may outlast its phase.
+SCARCITY = frozenset({"KlammResourceScarce"})
+
+
+class Topic(NamedTuple):
+    name: str
+    partitions: int
+    settings: list[str]
+
+
+# `klamm verify` adds its own topics. The retention is twice the lag that clients/Stream.java allows.
+TOPICS = [
+    Topic("soak-hot", 20, [f"segment.bytes={16 * MB}", f"retention.bytes={64 * MB}"]),
+    Topic("soak-cold", 400, [f"segment.bytes={MB}", f"retention.bytes={MB}"]),
+    Topic("soak-table", 40, ["cleanup.policy=compact", "segment.ms=120000"]),
+    Topic("soak-queue", 16, ["retention.ms=1200000", "segment.ms=120000", "klamm.schema.value=content"]),
+]
+
+
+class Phase(NamedTuple):
+    name: str
+    seconds: int
+    # As a multiple of the steady rate. The disks take 2.
+    rate: float
+
+
+PHASES = [Phase("quiet", 30, 0.02), Phase("steady", 60, 1), Phase("peak", 30, 4), Phase("replay", 40, 1)]
+LIGHT = Phase("light", 0, 0.02)
+
+
+def create_topics(nodes: SecuredNodes) -> None:
+    schema = nodes.lab.data / "payment.avsc"
+    schema.write_text(SCHEMA)
+    nodes.change("schema", "register", "soak-queue-value", str(schema))
+    for topic in TOPICS:
+        nodes.change("topic", "create", topic.name, f"--partitions={topic.partitions}", *(f"--config={it}" for it in topic.settings))
+    nodes.change("config", "alter", "group", "soak-queue", "--config=share.auto.offset.reset=earliest")
+    nodes.change("user", "create", "app", stdin=nodes.password)
+    nodes.change("acl", "allow", "app", "--producer", "--consumer", "--topic=soak-*", "--group=soak-*", "--transactional-id=soak-*")
+
+
+class Load:
+    def __init__(self, lab: Lab, story: Story, nodes: SecuredNodes) -> None:
+        self._lab = lab
+        self._story = story
+        self._done: set[str] = set()
+        self._stalled: set[str] = set()
+        self._replay: Span | None = None
+        self._ending = threading.Event()
+        self.phase = LIGHT
+        self.written_bytes = 0.0
+        self.last_sample: dict[str, float] = {}
+        java = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData", "Soak", str(nodes.client_file("app"))]
+        with (lab.logs / "java.log").open("ab") as log:
+            pipe = subprocess.PIPE
+            self._java = subprocess.Popen(java, stdin=pipe, stdout=pipe, stderr=log, text=True, bufsize=1, start_new_session=True)
+        lab.cleanup.callback(self._java.wait)
+        lab.cleanup.callback(self._java.kill)
+        lab.thread(self._listen)
+        self._enter(LIGHT)
+
+    def _command(self, line: str) -> None:
+        assert self._java.stdin
+        # `_listen` reports that the clients have ended.
+        with suppress(BrokenPipeError):
+            self._java.stdin.write(f"{line}\n")
+
+    def _listen(self) -> None:
+        assert self._java.stdout
+        for line in self._java.stdout:
+            kind, _, rest = line.strip().partition(" ")
+            if kind == "sample":
+                self._judge({name: float(value) for name, value in (field.split("=") for field in rest.split())})
+            elif kind == "begun":
+                self._replay = self._story.begin("replay", False, SCARCITY)
+            elif (kind, rest) == ("done", "replay") and self._replay:
+                self._replay.end = self._story.now()
+            elif kind == "done":
+                self._done.add(rest)
+            elif kind == "error" and self._story.since_fault() <= AFTERMATH_SECONDS:
+                self._story.say(f"a Java client: {rest}")
+            elif kind == "result":
+                self._story.result(rest)
+            else:
+                self._story.fail(f"a Java client: {rest if kind in ('violation', 'error') else line}")
+        raise Aborted("the Java clients have ended, see java.log")
+
+    def _judge(self, sample: dict[str, float]) -> None:
+        story, self.last_sample = self._story, sample
+        self.written_bytes += sample["written"] * sample["seconds"]
+        for name in ("written", "read", "replayed"):
+            story.measure("throughput", name, sample[name] / MB)
+        for name in sample.keys() & {"median", "p99"}:
+            story.measure("latency", name, sample[name])
+        for name, limit in WAITS_MAX.items():
+            story.measure("waits", name, sample[f"{name}-wait"])
+            wait = sample[f"{name}-wait"]
+            is_calm = story.since_fault() > limit
+            if wait <= limit + (0 if is_calm else FAULT_SECONDS_MAX):
+                self._stalled.discard(name)
+            elif name not in self._stalled:
+                self._stalled.add(name)
+                story.fail(
+                    f"a stall {'without' if is_calm else 'during'} a fault: a partition's {name} has made no progress for {wait:.0f} s"
+                )
+
+    def _enter(self, phase: Phase) -> None:
+        self.phase = phase
+        self._command(f"rate {round(phase.rate * self._story.plan.steady_rate)}")
+        if phase.name == "replay":
+            self._command("replay")
+
+    def vary(self) -> None:
+        """Goes through the phases in random order, until `finish`."""
+        chance = random.Random(self._story.plan.seed)
+        while True:
+            for phase in chance.sample(PHASES, len(PHASES)):
+                self._enter(phase)
+                with self._story.during(phase.name, False, SCARCITY) if phase.name == "peak" else nullcontext():
+                    if self._ending.wait(phase.seconds):
+                        return
+
+    def _wait_for(self, command: str, what: str) -> None:
+        self._command(command)
+        self._lab.wait_for(what, lambda: command in self._done, limit=600)
+
+    def finish(self) -> None:
+        self._ending.set()
+        self._wait_for("finish", "the groups to read every record")
+
+    def audit(self) -> None:
+        self._wait_for("audit", "new clients to read all topics")

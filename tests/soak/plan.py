@@ -1,0 +1,33 @@
+"""The sizes of a run."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from lab import MB
+
+ROOT = Path(__file__).resolve().parents[2]
+MEMORY_BYTES = 512 * MB
+DISK_BYTES = 6 << 30
+# The shortest `klamm.bucket.keep.ms` is an hour, and the cleanup is hourly.
+BACKUP_SECONDS = 2 * 3600
+# Records reach the bucket twice: in the journal of a restore point, and in a piece.
+BACKUP_COPIES = 2
+# Quiet phases and faults lower the mean rate. With the default rate, this share is 50 GB in 90 minutes.
+EXPECTED_SHARE = 0.76
+
+
+@dataclass(frozen=True)
+class Plan:
+    seconds: int
+    seed: int
+    steady_rate: int
+    cores: float
+
+    def disk_rate(self) -> int:
+        return 2 * self.steady_rate
+
+    def backup_bytes(self) -> int:
+        return min(self.seconds, BACKUP_SECONDS) * self.steady_rate * BACKUP_COPIES
+
+    def needed_bytes(self) -> int:
+        return 3 * DISK_BYTES + self.backup_bytes()
