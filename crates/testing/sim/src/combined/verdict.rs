@@ -158,6 +158,8 @@ impl Course<'_, '_> {
                 queue.lock().is_quiet(sites.now_ms())
             })?;
         }
+        // The response that shows an empty queue may be newer than the checks' last look at the stored states.
+        self.sites.finish_checks()?;
         queues::judge(self.world())
     }
 }
