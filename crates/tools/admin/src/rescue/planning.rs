@@ -67,7 +67,7 @@ impl Rescues {
     /// Inspects the logs, and plans the rescue of each topic.
     pub async fn plan(connection: &Connection, options: &RescueOptions) -> Result<Self> {
         let (mut brokers, metadata) = Brokers::of(connection).await?;
-        options.check_all_brokers_run(connection).await?;
+        options.check_all_brokers_run(connection, &brokers.ids()).await?;
         let found = Found {
             logs: aside_logs(&mut brokers).await?,
             topics: metadata
@@ -131,10 +131,14 @@ impl Rescues {
 }
 
 impl RescueOptions {
-    async fn check_all_brokers_run(&self, connection: &Connection) -> Result<()> {
+    /// Only the brokers in `searched` are asked for logs. One that has come back since they were listed counts as down.
+    async fn check_all_brokers_run(&self, connection: &Connection, searched: &[i32]) -> Result<()> {
         let cluster = describe_cluster(&mut connection.connect().await?, true).await?;
-        let fenced = cluster.brokers.iter().filter(|broker| broker.is_fenced);
-        let down: Vec<i32> = fenced.map(|broker| broker.broker_id.0).collect();
+        let missing = cluster
+            .brokers
+            .iter()
+            .filter(|broker| broker.is_fenced || !searched.contains(&broker.broker_id.0));
+        let down: Vec<i32> = missing.map(|broker| broker.broker_id.0).collect();
         ensure!(
             down.is_empty() || self.ignore_missing_brokers,
             "broker {} is down, and may have the most complete logs: start it, or give --ignore-missing-brokers",
