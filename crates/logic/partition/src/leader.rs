@@ -21,8 +21,6 @@ use std::collections::BTreeMap;
 
 use types::{BrokerEpoch, BrokerId, FollowId, LeaderEpoch, Offset, PartitionEpoch, TimestampMs};
 
-use crate::epoch_check::check_epoch;
-use crate::follow::{EpochLookup, FollowAnswer, FollowRefusal, FollowRequest, reconcile};
 use crate::isr::Isr;
 
 /// The actions that the broker must take after an event. If it ignores them, a producer may never get its
@@ -97,6 +95,8 @@ pub struct ReplicaProgress {
     /// The highest replication session id that the follower has sent in its current broker epoch. A request with a
     /// lower id arrived late and is refused.
     newest_follow: Option<FollowId>,
+    /// Whether this leader has ever accepted the follower's log. Only a mirror notes it, which keeps the model's states few.
+    has_matched: bool,
     /// The end offset that the follower has acknowledged. `None` until its log is known to match this leader's.
     pub end: Option<Offset>,
     /// The last time at which the follower had all of the leader's records.
@@ -112,6 +112,8 @@ pub struct LeaderState {
     local_epoch: BrokerEpoch,
     leader_epoch: LeaderEpoch,
     epoch_start: Offset,
+    /// Whether the log's batches carry the leader epochs of another cluster (`leader_follow.rs`).
+    is_mirror: bool,
     partition_epoch: PartitionEpoch,
     isr: Isr,
     /// Boxed, because the map reserves room for eleven values.
@@ -135,6 +137,7 @@ impl LeaderState {
             local_epoch: start.local_epoch,
             leader_epoch: start.leader_epoch,
             epoch_start: start.log_end_offset,
+            is_mirror: false,
             partition_epoch: start.partition_epoch,
             isr: Isr::Committed { members: start.isr },
             remotes: BTreeMap::new(),
@@ -159,6 +162,7 @@ impl LeaderState {
                 broker_epoch: BrokerEpoch::NONE,
                 follow: None,
                 newest_follow: None,
+                has_matched: false,
                 end: None,
                 caught_up_at: now,
                 mark: (Offset(i64::MAX), now),
@@ -242,54 +246,6 @@ impl LeaderState {
     pub fn on_adding(&mut self, count: usize) -> LeaderEffects {
         self.adding = count;
         self.advance()
-    }
-
-    /// Handles a follower's request to start replicating from this leader.
-    ///
-    /// # Errors
-    /// The request has a different leader epoch, is older than one that was already answered, or doesn't come from a
-    /// replica.
-    pub fn on_follow(
-        &mut self,
-        request: &FollowRequest,
-        log: &dyn EpochLookup,
-        eligible: &dyn Fn(BrokerId) -> Option<BrokerEpoch>,
-        now: TimestampMs,
-    ) -> Result<(FollowAnswer, LeaderEffects), FollowRefusal> {
-        check_epoch(self.leader_epoch, Some(request.leader_epoch))?;
-        let log_end = self.log_end;
-        let Some(remote) = self.remotes.get_mut(&request.replica) else {
-            return Err(FollowRefusal::NotReplica(request.replica));
-        };
-        if request.broker_epoch < remote.broker_epoch
-            || (request.broker_epoch == remote.broker_epoch && remote.newest_follow > Some(request.follow_id))
-        {
-            return Err(FollowRefusal::Superseded(request.replica));
-        }
-        remote.broker_epoch = request.broker_epoch;
-        remote.newest_follow = Some(request.follow_id);
-        let answer = reconcile(log, request);
-        let FollowAnswer::Append(_) = answer else {
-            // Ignore this follower's acknowledgements until its log is known to match the leader's (FOL-1).
-            remote.follow = None;
-            remote.end = None;
-            return Ok((answer, LeaderEffects::default()));
-        };
-        remote.follow = Some(request.follow_id);
-        remote.end = Some(request.acknowledgeable_end.min(request.offset));
-        remote.note_progress(log_end, now);
-        let mut effects = self.advance();
-        effects.isr_proposal = self.propose_join(request.replica, eligible);
-        Ok((answer, effects))
-    }
-
-    /// Ends a follower's replication session. Its later acknowledgements are ignored, and earlier ones stay valid.
-    pub fn on_unfollow(&mut self, replica: BrokerId, follow_id: FollowId) {
-        if let Some(remote) = self.remotes.get_mut(&replica)
-            && remote.follow == Some(follow_id)
-        {
-            remote.follow = None;
-        }
     }
 
     /// Handles a follower's acknowledgement. It is ignored unless it belongs to the current session (LEAD-1).
@@ -486,6 +442,8 @@ impl ReplicaProgress {
     }
 }
 
+#[path = "leader_follow.rs"]
+mod follow_requests;
 #[path = "leader_full_members.rs"]
 mod full_members;
 #[path = "leader_idle.rs"]

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::follow::tests::Epochs;
+use crate::follow::{FollowAnswer, FollowRefusal, FollowRequest};
 use crate::{EpochMismatch, ReadRefusal, ReadView};
 
 fn leader(isr: &[i32], min: usize) -> LeaderState {
@@ -58,6 +59,32 @@ fn ack(replica: i32, id: u64, end: i64) -> FollowerAck {
         follow_id: FollowId(id),
         end: Offset(end),
     }
+}
+
+#[test]
+fn a_late_follower_of_a_mirror_keeps_nothing_that_an_earlier_leader_has_fetched() {
+    let mut state = leader(&[1, 2], 2);
+    state.lead_mirror();
+    let _ = state.on_local_append(Offset(20), Offset(20));
+    let source = Epochs {
+        starts: vec![(2, 0)],
+        ..log(20)
+    };
+    let mut answer = |id, offset| {
+        let answered = state.on_follow(&follow(3, id, offset, 2), &source, &everyone, TimestampMs(1));
+        answered.unwrap().0
+    };
+    let start = types::EpochEnd {
+        epoch: LeaderEpoch(2),
+        end_offset: Offset(10),
+    };
+    assert_eq!(answer(1, 15), FollowAnswer::Truncate(start));
+    assert_eq!(answer(2, 10), FollowAnswer::Append(Offset(10)));
+    assert_eq!(
+        answer(3, 15),
+        FollowAnswer::Append(Offset(15)),
+        "these came from this leader"
+    );
 }
 
 #[test]

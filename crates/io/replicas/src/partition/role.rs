@@ -159,7 +159,7 @@ impl Partition {
                 .log
                 .assign_epoch_start(registration.leader_epoch, state.log.log_end_offset());
         }
-        let (leader, effects) = LeaderState::new(
+        let (mut leader, effects) = LeaderState::new(
             LeadershipStart {
                 local: self.shared.local,
                 local_epoch: self.shared.broker_epoch(),
@@ -175,6 +175,9 @@ impl Partition {
             },
             now,
         );
+        if state.is_mirrored() {
+            leader.lead_mirror();
+        }
         logging::debug!(partition = %self.name(), epoch = %registration.leader_epoch,
             log_end_offset = %state.log.log_end_offset(), "became leader");
         state.role = Role::Leader(Box::new(leader));

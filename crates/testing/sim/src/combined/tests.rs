@@ -32,7 +32,9 @@ fn combined_seeds() {
 fn seeds_that_found_faults_keep_the_promises() {
     start_log();
     // An undeleted replica forgot its high watermark, while its log didn't.
-    for seed in [122, 1613] {
+    // In 2471, a rescue didn't search two brokers that came back while it began.
+    // In 2554, a mirror's former leader kept a batch where the new one had written a marker.
+    for seed in [122, 1613, 2471, 2554] {
         assert_kept(seed, &run(Scenario::combined(seed), 60));
     }
 }
