@@ -11,6 +11,7 @@
 //!   epoch and offset in its own log. Both logs are then equal below that offset.
 //! - FOL-2: a follower truncates by leader epoch, never to its high watermark. The follower's high watermark lags
 //!   behind the leader's, so truncating to it could lose acknowledged records after two quick leader changes.
+//!   `leader_follow.rs` has an exception for mirrors.
 //! - FOL-5: a follower deletes records below its high watermark only if the leader has deleted them on purpose.
 //!   Otherwise the leader has lost them, and the follower keeps a copy.
 
@@ -40,6 +41,8 @@ pub struct FollowRequest {
     pub acknowledgeable_end: Offset,
     /// The epoch of the replica's last record; [`LeaderEpoch::NONE`] if its log is empty.
     pub last_epoch: LeaderEpoch,
+    /// The replica's high watermark, if its log ends with mirrored records and it is outside the ISR and the ELR (FOL-7).
+    pub doubtful_from: Option<Offset>,
 }
 
 /// The leader's answer to a follower's request to replicate.
@@ -187,6 +190,7 @@ pub(crate) mod tests {
             offset: Offset(offset),
             acknowledgeable_end: Offset(offset),
             last_epoch: LeaderEpoch(last_epoch),
+            doubtful_from: None,
         }
     }
 

@@ -112,7 +112,7 @@ pub struct LeaderState {
     local_epoch: BrokerEpoch,
     leader_epoch: LeaderEpoch,
     epoch_start: Offset,
-    /// Whether the log's batches carry the leader epochs of another cluster (`leader_follow.rs`).
+    /// Whether batches of the log carry the leader epochs of another cluster (`leader_follow.rs`).
     is_mirror: bool,
     partition_epoch: PartitionEpoch,
     isr: Isr,

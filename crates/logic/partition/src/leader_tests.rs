@@ -50,6 +50,7 @@ fn follow(replica: i32, id: u64, offset: i64, last_epoch: i32) -> FollowRequest 
         offset: Offset(offset),
         acknowledgeable_end: Offset(offset),
         last_epoch: LeaderEpoch(last_epoch),
+        doubtful_from: None,
     }
 }
 

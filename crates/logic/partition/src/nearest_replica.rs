@@ -104,6 +104,7 @@ mod tests {
                 offset: Offset(end),
                 acknowledgeable_end: Offset(end),
                 last_epoch: LeaderEpoch(1),
+                doubtful_from: None,
             };
             let (answer, _) = leader.on_follow(&request, &log(), &|_| None, NOW).unwrap();
             assert_eq!(answer, FollowAnswer::Append(Offset(end)));

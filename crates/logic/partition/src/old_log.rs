@@ -72,6 +72,7 @@ mod tests {
             offset: Offset(end),
             acknowledgeable_end: Offset(end),
             last_epoch: LeaderEpoch(last_epoch),
+            doubtful_from: None,
         };
         let leader = LeaderOffsets {
             log_start: Offset(10),

@@ -213,6 +213,7 @@ impl Node {
             offset: self.log.end(),
             acknowledgeable_end,
             last_epoch,
+            doubtful_from: None,
         })
     }
 }

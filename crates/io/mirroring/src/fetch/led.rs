@@ -107,8 +107,10 @@ impl Led {
         let log = self.partition.mirrored_log(self.epoch);
         let following = &mut self.state.lock().following;
         match log {
-            Some(log) => (log.uncommitted_bytes < AHEAD_BYTES_MAX || log.is_under_min_isr)
-                .then(|| following.next(&local(log), source_epoch, now)),
+            Some(log) => {
+                let is_ahead = log.uncommitted_bytes >= AHEAD_BYTES_MAX || log.awaits_followers;
+                (!is_ahead || log.is_under_min_isr).then(|| following.next(&local(log), source_epoch, now))
+            }
             None => Some(Step::Wait),
         }
     }

@@ -123,6 +123,7 @@ async fn a_leader_watches_a_follower_while_it_lacks_records() {
         offset: Offset(0),
         acknowledgeable_end: Offset(0),
         last_epoch: LeaderEpoch::NONE,
+        doubtful_from: None,
     };
     if let State {
         role: Role::Leader(leader),

@@ -198,6 +198,7 @@ async fn an_empty_follower_at_the_leaders_log_end_copies_the_log_before_it_joins
             offset,
             acknowledgeable_end: offset,
             last_epoch: LeaderEpoch::NONE,
+            doubtful_from: None,
         };
         partition.on_follow(&request, (offset, Some(Offset::ZERO)), Arc::new(NoStream), true)
     };

@@ -155,6 +155,7 @@ impl Partition {
             offset: state.log.log_end_offset(),
             acknowledgeable_end,
             last_epoch: state.log.latest_epoch().unwrap_or(LeaderEpoch::NONE),
+            doubtful_from: state.doubtful_from(),
         })
     }
 

@@ -8,7 +8,6 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use metadata::Mirroring;
 use partition::committed_without_proof;
 use storage::{CheckpointedOffsets, FileSystem, LogContent, LogCopy, LogError};
 use types::{LeaderEpoch, Offset};
@@ -49,12 +48,7 @@ impl Partition {
             return Ok(());
         }
         if !std::mem::replace(&mut state.progress.has_reported_loss, true) {
-            let is_cut = match state.mirroring {
-                Mirroring::Never => false,
-                Mirroring::Mirrored => true,
-                Mirroring::StoppedAt(epoch) => last_epoch < epoch,
-            };
-            self.log_loss(&lost, is_unclean, is_cut);
+            self.log_loss(&lost, is_unclean, state.ends_with_mirrored());
         }
         Err(PushError::LeaderLacks(lost))
     }

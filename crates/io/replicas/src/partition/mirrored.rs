@@ -7,7 +7,7 @@ use bytes::Bytes;
 use metadata::Mirroring;
 use metadata::proto::MirrorState;
 use partition::producer_state::ProducerEntry;
-use partition::{AdmissionRefusal, FollowerState, LeaderState};
+use partition::{FollowerState, LeaderState};
 use records::{BatchHeader, Tail, batches};
 use storage::ReadOutcome;
 use types::{EpochEnd, LeaderEpoch, Offset};
@@ -34,6 +34,8 @@ pub struct MirroredLog {
     pub uncommitted_bytes: u64,
     /// Whether the ISR is below `min.insync.replicas`.
     pub is_under_min_isr: bool,
+    /// Whether a member of the ISR has yet to compare its log with this one. Nothing is appended until then (FOL-6).
+    pub awaits_followers: bool,
 }
 
 /// What a cutover must know of a partition that is or was mirrored.
@@ -75,6 +77,7 @@ impl Partition {
                 0
             },
             is_under_min_isr: leader.is_under_min_isr(),
+            awaits_followers: leader.unmatched_members() > 0,
         })
     }
 
@@ -133,9 +136,8 @@ impl Partition {
         let _writer = self.writer_or_offline().map_err(AppendError::Log)?;
         let mut state = self.lock();
         state.check_mirrored(epoch, log_end)?;
-        if let Some(leader) = state.mirroring_leader(epoch).filter(|leader| leader.is_under_min_isr()) {
-            let (isr, min) = (leader.isr().committed().len(), leader.effective_min_isr());
-            return Err(AdmissionRefusal::NotEnoughReplicas { isr, min }.into());
+        if let Some(leader) = state.mirroring_leader(epoch) {
+            leader.admit_mirrored()?;
         }
         let unsent = state.slots.iter().map(FollowSlot::next_offset).min();
         state.log.unsent_from(unsent);
@@ -249,6 +251,20 @@ impl Partition {
 impl State {
     pub(super) fn is_mirrored(&self) -> bool {
         self.mirroring == Mirroring::Mirrored
+    }
+
+    /// Whether the last batch of the log came from a mirror's source.
+    pub(super) fn ends_with_mirrored(&self) -> bool {
+        match self.mirroring {
+            Mirroring::Never => false,
+            Mirroring::Mirrored => true,
+            Mirroring::StoppedAt(epoch) => self.log.latest_epoch() < Some(epoch),
+        }
+    }
+
+    /// The offset from which this follower's batches may differ from the leader's, although their epochs are equal (FOL-7).
+    pub(super) fn doubtful_from(&self) -> Option<Offset> {
+        (self.complete_since.is_none() && self.ends_with_mirrored()).then(|| self.high_watermark())
     }
 
     /// The end of the mirrored records, once the mirror has stopped.

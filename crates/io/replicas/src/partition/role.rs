@@ -8,7 +8,7 @@ use partition::{FollowerState, IsrChange, LeaderState, LeadershipStart};
 use types::{BrokerId, LeaderEpoch, Offset};
 
 use metadata::levels::Level;
-use metadata::{LeaderRecovery, PartitionRegistration};
+use metadata::{LeaderRecovery, Mirroring, PartitionRegistration};
 
 use super::PartitionSettings;
 use super::partition::{Partition, Role, State};
@@ -175,7 +175,7 @@ impl Partition {
             },
             now,
         );
-        if state.is_mirrored() {
+        if state.mirroring != Mirroring::Never {
             leader.lead_mirror();
         }
         logging::debug!(partition = %self.name(), epoch = %registration.leader_epoch,

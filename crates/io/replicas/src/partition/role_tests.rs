@@ -69,6 +69,7 @@ fn propose_expansion(partition: &Partition) {
         offset: Offset(0),
         acknowledgeable_end: Offset(0),
         last_epoch: LeaderEpoch::NONE,
+        doubtful_from: None,
     };
     let now = partition.shared.steady.now();
     propose(partition, |leader, log| {

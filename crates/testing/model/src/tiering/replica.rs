@@ -85,6 +85,7 @@ impl Replica {
             },
             acknowledgeable_end: end,
             last_epoch,
+            doubtful_from: None,
         };
         match reconcile(leader, &request) {
             FollowAnswer::Append(from) => {

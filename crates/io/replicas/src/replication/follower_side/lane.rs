@@ -304,6 +304,7 @@ impl LaneTask {
             last_epoch: request.last_epoch.0,
             log_start_offset: log_start.0,
             removal_horizon: Some(removal_horizon.0),
+            doubtful_from: request.doubtful_from.map(|offset| offset.0),
         };
         send(tx, ToLeader::Follow(message)).await
     }

@@ -422,6 +422,7 @@ impl ReplicationServer {
             offset: Offset(follow.offset),
             acknowledgeable_end: Offset(follow.acknowledgeable_end),
             last_epoch: LeaderEpoch(follow.last_epoch),
+            doubtful_from: follow.doubtful_from.map(Offset),
         };
         // Register the partition with the stream first. Once `on_follow` has accepted the follower's request, the
         // stream may be asked to send the partition's records at any moment.

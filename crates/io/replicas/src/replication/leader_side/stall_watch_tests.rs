@@ -67,6 +67,7 @@ async fn a_slow_follower_is_reachable_while_it_sends_anything() {
         offset: Offset::ZERO,
         acknowledgeable_end: Offset::ZERO,
         last_epoch: LeaderEpoch::NONE,
+        doubtful_from: None,
     };
     let reply = partition.on_follow(
         &request,
