@@ -28,7 +28,7 @@ final class Table {
     /** For each block, the last version that is known to be committed, and the last that was meant to be. */
     private final AtomicLongArray committed = new AtomicLongArray(BLOCKS);
     private final AtomicLongArray attempted = new AtomicLongArray(BLOCKS);
-    private volatile double committedAt = Clients.now();
+    private volatile double endedAt = Clients.now();
     private long commits;
     private Future<?> writer;
 
@@ -72,11 +72,12 @@ final class Table {
         producer.flush();
         if (isAborted(version)) {
             producer.abortTransaction();
+            endedAt = Clients.now();
             return;
         }
         producer.commitTransaction();
         committed.set(block, version);
-        committedAt = Clients.now();
+        endedAt = Clients.now();
         commits++;
     }
 
@@ -123,7 +124,7 @@ final class Table {
     }
 
     double commitWait() {
-        return writer.isDone() ? 0 : Clients.now() - committedAt;
+        return writer.isDone() ? 0 : Clients.now() - endedAt;
     }
 
     void finish() throws Exception {
