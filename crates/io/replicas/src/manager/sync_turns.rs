@@ -14,6 +14,9 @@ use crate::partition::SyncNeed;
 
 /// A round syncs at least this many slowly written logs. So a directory with few of them has no turns.
 const TURNS_MIN: usize = 64;
+/// The same if the journal has the records of all of them. A log's first checkpoint takes about five syncs, and producers wait
+/// behind those on a disk with few operations a second.
+const JOURNALED_TURNS_MIN: usize = 12;
 /// Linux writes dirty pages back after about 30 s by itself. A much longer wait would save the disk little.
 const ROUNDS_MAX: usize = 8;
 /// Five minutes, after which the journal demands the checkpoint.
@@ -34,7 +37,7 @@ impl SyncTurns {
         unsynced: impl Iterator<Item = (TopicIdPartition, SyncNeed)>,
     ) -> BTreeSet<TopicIdPartition> {
         let (mut due, mut waiting, mut lacks_files) = (BTreeSet::new(), Vec::new(), false);
-        let mut shares = 0_usize;
+        let (mut shares, mut least) = (0_usize, JOURNALED_TURNS_MIN);
         for (id, need) in unsynced {
             lacks_files |= need == SyncNeed::LacksFile;
             let rounds = match need {
@@ -45,12 +48,15 @@ impl SyncTurns {
                     continue;
                 }
             };
+            if need == SyncNeed::InTurn {
+                least = TURNS_MIN;
+            }
             let since = self.since.get(&id).copied().unwrap_or(round);
             waiting.push((since + rounds, id, since));
             shares += (ROUNDS_MAX * JOURNALED_ROUNDS) / rounds;
         }
         waiting.sort_unstable();
-        let turns = shares.div_ceil(ROUNDS_MAX * JOURNALED_ROUNDS).max(TURNS_MIN);
+        let turns = shares.div_ceil(ROUNDS_MAX * JOURNALED_ROUNDS).max(least);
         self.since.clear();
         for (place, (deadline, id, since)) in waiting.into_iter().enumerate() {
             if lacks_files || place < turns || round + 1 >= deadline {
@@ -95,8 +101,10 @@ mod tests {
 
     #[test]
     fn journaled_logs_share_five_minutes() {
-        let journaled = (0..6_000).map(|index| (id(index), SyncNeed::Journaled));
-        assert_eq!(SyncTurns::default().select(0, journaled).len(), 100);
+        for (logs, syncs) in [(12, 12), (500, 12), (6_000, 100)] {
+            let journaled = (0..logs).map(|index| (id(index), SyncNeed::Journaled));
+            assert_eq!(SyncTurns::default().select(0, journaled).len(), syncs, "{logs}");
+        }
     }
 
     #[test]
