@@ -91,7 +91,12 @@ pub(crate) enum FollowReply {
 #[derive(Debug)]
 pub(crate) enum NextPush {
     /// Send this message to the follower.
-    Push(Push),
+    Push {
+        /// The message.
+        push: Push,
+        /// Whether the log has further records. Later appends notify the stream by themselves.
+        has_more: bool,
+    },
     /// There is nothing to send, or the follower no longer replicates the partition.
     Nothing,
     /// The next record can't be sent for this reason, so the follower must request replication again.
@@ -318,7 +323,8 @@ impl Partition {
         }
         slot.sent_high_watermark = high_watermark;
         slot.sent_log_start = log_start;
-        NextPush::Push(push)
+        let has_more = slot.next_offset < log_end;
+        NextPush::Push { push, has_more }
     }
 
     /// Handles a follower's acknowledgement. It is ignored unless it arrived on the stream on which the follower

@@ -90,6 +90,20 @@ async fn a_follower_with_a_failing_write_names_the_error_until_its_role_changes(
     assert_eq!(stuck(&follower), [""; 0]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_small_push_to_a_synced_log_is_acknowledged_once_and_a_large_one_frees_the_window_first() {
+    for (records, ends) in [(10, vec![10]), (1_000, vec![0, 1_000])] {
+        let (leader, follower) = (Side::new().await, Side::new().await);
+        let mut settings = (*follower.partition.settings()).clone();
+        Arc::make_mut(&mut settings.log).flush_messages = Some(1);
+        follower.partition.apply_settings(settings);
+        leader.lead(1);
+        leader.append(&vec![TEN[0]; records]);
+        follower.follow(&leader).await;
+        assert_eq!(Vec::from_iter(follower.acks.borrow().iter().map(|ack| ack.end)), ends);
+    }
+}
+
 /// A leader that has deleted a key and removed its tombstone, and a follower that was away meanwhile.
 async fn away_during_a_deletion() -> (Side, Side) {
     let (leader, follower) = (Side::new().await, Side::new().await);

@@ -22,12 +22,20 @@ use crate::write_gate::Appender;
 /// Each partition that already pauses on a stream adds this to the minimum pause of the next one, up to the limit below.
 const CROWD_PAUSE: Duration = Duration::from_micros(500);
 const CROWD_PAUSE_MAX: Duration = Duration::from_millis(500);
+/// The largest push that isn't acknowledged before its sync.
+const HELD_BACK_BYTES: usize = 2 << 10;
 
 /// The minimum pause of a partition while `waiting` others pause. A leader refuses requests until it has applied a large
 /// change of metadata, and quick retries for thousands of partitions would slow it further.
 fn crowd_pause(waiting: usize) -> Duration {
     let waiting = u32::try_from(waiting).unwrap_or(u32::MAX);
     CROWD_PAUSE.saturating_mul(waiting).min(CROWD_PAUSE_MAX)
+}
+
+/// Whether the push is acknowledged only once, after its sync. An acknowledgement before the sync would only free the
+/// leader's window. Each partition holds back at most one small push, so a slow sync leaves the window to other topics.
+fn awaits_sync(push: &Push, written: PushOutcome) -> bool {
+    written.acknowledgeable_end.0 == push.base_offset && push.records.len() <= HELD_BACK_BYTES
 }
 
 impl LaneTask {
@@ -172,7 +180,9 @@ impl LaneTask {
             Err(error) => return self.on_failure(partition.id(), "takes no records", &error, tx).await,
         };
         if !push.records.is_empty() {
-            self.acks.add(follow_id);
+            if !awaits_sync(push, written) {
+                self.acks.add(follow_id);
+            }
             if let Some(wait) = self.fetcher.taken(&partition, push, written.log_end) {
                 return self.pause(partition.id(), wait, tx).await;
             }

@@ -1,5 +1,6 @@
 //! For tests: two brokers with a replica of one partition each, and a replication stream between them.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -23,6 +24,8 @@ pub(super) struct Side {
     pub(super) disk: MemoryFileSystem,
     pub(super) lone: LoneReplicas,
     pub(super) partition: Arc<Partition>,
+    /// The acknowledgements that it has sent as a follower.
+    pub(super) acks: RefCell<Vec<Ack>>,
 }
 
 impl Side {
@@ -38,7 +41,12 @@ impl Side {
         Arc::make_mut(&mut settings.log).segment_bytes = 1;
         Arc::make_mut(&mut settings.log).retention_ms = None;
         partition.apply_settings(settings);
-        Self { disk, lone, partition }
+        Self {
+            disk,
+            lone,
+            partition,
+            acks: RefCell::default(),
+        }
     }
 
     /// Starts another broker on a copy of the disk, as after a kill. It leads in epoch 0, and so forgets later epochs.
@@ -181,7 +189,12 @@ impl Side {
         let relay = async {
             while !stop() {
                 tokio::select! {
-                    Some(message) = to_follower.rx.recv() => to_leader.tx.send(message).await.unwrap(),
+                    Some(message) = to_follower.rx.recv() => {
+                        if let Some(ToLeader::Acks(batch)) = &message.message {
+                            self.acks.borrow_mut().extend(&batch.acks);
+                        }
+                        to_leader.tx.send(message).await.unwrap();
+                    }
                     Some(message) = to_leader.rx.recv() => {
                         for message in one_by_one(message) {
                             to_follower.tx.send(message).await.unwrap();

@@ -205,7 +205,12 @@ impl FollowerStream {
                 continue;
             }
             let push = match partition.next_push(&**self, follow, MESSAGE_BYTES - bytes, cold) {
-                NextPush::Push(push) => push,
+                NextPush::Push { push, has_more } => {
+                    if has_more {
+                        self.ready.lock().push(follow);
+                    }
+                    push
+                }
                 NextPush::Cold(from, read) => {
                     let cold = ColdFollow {
                         follow,
@@ -224,10 +229,6 @@ impl FollowerStream {
                 }
             };
             let length = push.records.len();
-            if length > 0 {
-                // There may be more records to send.
-                self.ready.lock().push(follow);
-            }
             replicas.sent(sending, &partition, self.replica, &push);
             self.in_flight.fetch_add(length, Ordering::AcqRel);
             if length > self.largest_batch {
