@@ -16,7 +16,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }}: partitions have no leader"
+          summary: "{{ $labels.job }}: partitions have no leader, or aren't restored yet"
           action: "Run `klamm cluster describe`, and start the missing brokers."
       - alert: KlammUnderMinIsr
         expr: klamm_server_replica_manager_under_min_isr_partitions > 0

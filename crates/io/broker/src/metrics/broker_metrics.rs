@@ -111,7 +111,7 @@ impl BrokerMetrics {
             (
                 "klamm_controller_offline_partitions",
                 "klamm_controller_offline_partitions_count",
-                "Partitions of the cluster without a leader",
+                "Partitions of the cluster that have no leader, or aren't restored yet",
                 &self.replicas.offline_partitions,
             ),
             (

@@ -359,6 +359,10 @@ impl ReplicaManager {
             .partition_count
             .set(i64::try_from(partitions.len()).unwrap_or(i64::MAX));
         metrics.leader_count.set(leaders);
+        let offline = crate::metrics::offline_partitions(&image);
+        metrics
+            .offline_partitions
+            .set(i64::try_from(offline).unwrap_or(i64::MAX));
         metrics.under_replicated_partitions.set(under_replicated);
         metrics.under_min_isr_partitions.set(under_min_isr);
         metrics.uncleanable_partitions.set(uncleanable);

@@ -211,9 +211,6 @@ impl MetadataPublisher {
         }
         let metrics = &self.shared.metrics;
         metrics.metadata_offset.set(image.offset().0);
-        metrics
-            .offline_partitions
-            .set(i64::try_from(image.leaderless_partitions().count()).unwrap_or(i64::MAX));
         let fenced = image.broker(self.shared.local).is_none_or(|broker| broker.fenced);
         metrics.fenced.set(i64::from(fenced));
         self.applied.send_replace(image.offset());

@@ -1,7 +1,9 @@
 //! The counters that the replicas update or own. `broker/metrics` gives them their names.
 
+mod offline;
 mod replica_metrics;
 mod topic_traffic;
 
+pub(crate) use offline::offline_partitions;
 pub use replica_metrics::ReplicaMetrics;
 pub use topic_traffic::{TopicTraffic, TrafficByTopic};

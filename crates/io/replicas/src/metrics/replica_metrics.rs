@@ -31,7 +31,7 @@ pub struct ReplicaMetrics {
     /// Partitions that this broker leads and whose ISR is below `min.insync.replicas`, capped at the replication
     /// factor.
     pub under_min_isr_partitions: Gauge,
-    /// Partitions of the cluster without a leader.
+    /// Partitions of the cluster that have no leader, or aren't restored yet.
     pub offline_partitions: Gauge,
     /// The number of requests that wait for the high watermark to reach their records.
     pub purgatory_produce: Gauge,
