@@ -93,14 +93,15 @@ impl MemoryPool {
         self.waiting.load(Relaxed)
     }
 
-    /// How often a client has waited, or has got fewer records from a nearly full pool.
+    /// How often a client has waited, or has got fewer records from a pool that is more than half used.
     pub fn shortages(&self) -> u64 {
         self.shortages.load(Relaxed)
     }
 
-    /// Notes that a client has got fewer records than it could take.
+    /// Notes that a client has got fewer records than it could take. That is a shortage once offers have shrunk to an eighth.
+    /// They shrink so quickly that even a thousand consumers leave a third of the pool unused.
     pub fn note_cut(&self) {
-        if self.used_bytes() > self.size_bytes / 4 * 3 {
+        if self.used_bytes() > self.size_bytes.min(OFFERED_BYTES_MAX) / 2 {
             self.shortages.fetch_add(1, Relaxed);
         }
     }
@@ -253,5 +254,22 @@ impl Pace {
         let pool = room.pool();
         let moved = pool.moved_bytes.load(Relaxed).wrapping_sub(self.moved_by_all);
         !room.is_free() && pool.waiting() > 0 && (room.overdraft.is_some() || moved < pool.size_bytes / PERIODS_MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cut_responses_are_a_shortage_when_dozens_of_consumers_share_the_pool() {
+        for size_bytes in [64 << 20, 2 << 30] {
+            for (consumers, shortages) in [(3, 0), (30, 1)] {
+                let pool = MemoryPool::new(size_bytes);
+                let _held = Vec::from_iter((0..consumers).map(|_| pool.offer(50 << 20)));
+                pool.note_cut();
+                assert_eq!(pool.shortages(), shortages, "{consumers} in {size_bytes} bytes");
+            }
+        }
     }
 }
