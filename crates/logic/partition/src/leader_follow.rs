@@ -8,8 +8,11 @@
 //!   an earlier leader, and weren't committed.
 //! - FOL-6: the leader appends nothing until it has accepted every member of the ISR. It appends nothing below the min ISR
 //!   either, which is when an ELR exists. So of two replicas that can be elected, one log always continues the other.
-//! - FOL-7: any other follower may have missed a leadership, and keeps nothing beyond its own high watermark. No election
+//! - FOL-7: any other follower may have missed a leadership, and keeps nothing beyond its own high watermark. No clean election
 //!   relies on its records, and it joins the ISR only after it has fetched them again.
+//!
+//! An election outside the ISR and the ELR can still choose a replica that has missed a leadership. Its uncommitted batches may
+//! then be less compacted than those that the followers have committed at the same offsets.
 
 use types::{BrokerEpoch, BrokerId, EpochEnd, FollowId, LeaderEpoch, TimestampMs};
 
@@ -27,6 +30,9 @@ impl LeaderState {
     /// The number of ISR members whose log this leader of a mirror hasn't accepted yet.
     #[must_use]
     pub fn unmatched_members(&self) -> usize {
+        if !self.is_mirror {
+            return 0;
+        }
         let members = self.remotes().filter(|(id, _)| self.isr.counts(*id));
         members.filter(|(_, remote)| !remote.has_matched).count()
     }

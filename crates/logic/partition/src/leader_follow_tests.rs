@@ -173,6 +173,17 @@ impl Mirror {
     }
 }
 
+#[test]
+fn a_member_that_the_mirror_waits_for_leaves_the_isr_early_if_it_is_unreachable() {
+    let mut mirror = Mirror::new();
+    mirror.apply(Event::Replicate(1));
+    let effects = mirror
+        .state
+        .leave_unreachable_behind(&REPLICAS[1..], false, &|_| Some(BrokerEpoch(1)));
+    let stay = effects.isr_proposal.unwrap().new_isr;
+    assert_eq!(Vec::from_iter(stay.iter().map(|member| member.0)), REPLICAS[..2]);
+}
+
 fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
         (0..3_usize).prop_map(Event::Elect),

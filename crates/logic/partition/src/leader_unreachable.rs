@@ -12,12 +12,13 @@ use types::{BrokerEpoch, BrokerId};
 use super::{LeaderEffects, LeaderState};
 
 impl LeaderState {
-    /// The members of the maximal ISR that haven't acknowledged the first uncommitted record.
+    /// The members of the maximal ISR that haven't acknowledged the first uncommitted record, or that a mirror waits for (FOL-6).
     pub fn awaited(&self) -> impl Iterator<Item = BrokerId> {
         let has_uncommitted = self.high_watermark < self.log_end;
         self.remotes()
             .filter(move |(id, remote)| {
-                has_uncommitted && self.isr.counts(*id) && remote.end <= Some(self.high_watermark)
+                let lags = has_uncommitted && remote.end <= Some(self.high_watermark);
+                self.isr.counts(*id) && (lags || (self.is_mirror && !remote.has_matched))
             })
             .map(|(id, _)| id)
     }

@@ -337,6 +337,8 @@ mod tests {
     use types::{BrokerId, PartitionEpoch, PartitionIndex};
 
     use super::*;
+    use crate::partition::FollowReply;
+    use crate::partition::push_stream::NoStream;
     use crate::testing::LoneReplicas;
 
     const LEADER_EPOCH: LeaderEpoch = LeaderEpoch(7);
@@ -456,6 +458,42 @@ mod tests {
             (partition.status().log_start_offset, partition.log_end().1),
             (Offset(0), Offset(2))
         );
+    }
+
+    #[tokio::test]
+    async fn a_mirrored_follower_keeps_its_committed_records_if_the_leader_has_a_gap_after_them() {
+        let ((_one, leader), (_two, partition)) = (follower().await, follower().await);
+        let (acks, follow_id) = (Arc::new(AckQueue::default()), FollowId(10));
+        for (replica, offsets, id) in [(&leader, [0, 5, 6], 1), (&partition, [0, 1, 2], 2)] {
+            replica.begin_follow(&turn_of(replica, 1), follow_id, &acks).unwrap();
+            let push = Push {
+                high_watermark: 1,
+                ..push_at(&offsets)
+            };
+            replica.on_push(follow_id, &push).unwrap();
+            replica.apply_registration(&PartitionRegistration {
+                leader: Some(BrokerId(id)),
+                leader_epoch: LeaderEpoch(9),
+                partition_epoch: PartitionEpoch(9),
+                mirroring: metadata::Mirroring::Mirrored,
+                ..PartitionRegistration::new(vec![BrokerId(1), BrokerId(2)], vec![BrokerId(id)])
+            });
+        }
+        let turn = FollowTurn {
+            leader_epoch: LeaderEpoch(9),
+            ..turn_of(&partition, 2)
+        };
+        let request = FollowRequest {
+            replica: BrokerId(2),
+            ..partition.begin_follow(&turn, follow_id, &acks).unwrap()
+        };
+        let reply = leader.on_follow(&request, (Offset::ZERO, None), Arc::new(NoStream), false);
+        let FollowReply::Truncate(answer) = reply else {
+            panic!("{reply:?}")
+        };
+        assert_eq!((answer.end_offset, answer.deleted_below), (1, 0));
+        partition.on_truncate(&answer).unwrap();
+        assert_eq!(partition.log_end().1, Offset(1));
     }
 
     #[tokio::test]

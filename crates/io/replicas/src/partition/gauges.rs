@@ -68,6 +68,8 @@ pub(super) struct SharedGauges {
     is_leader: AtomicBool,
     under_min_isr: AtomicBool,
     at_min_isr: AtomicBool,
+    /// Whether a mirror's leader waits for a member of the ISR before it appends (FOL-6).
+    pub(super) awaits_followers: AtomicBool,
     log_start_offset: AtomicI64,
     high_watermark: AtomicI64,
     /// The latest offset that ListOffsets returns, or -1 if there is none.
@@ -109,6 +111,8 @@ impl SharedGauges {
         self.is_leader.store(leader.is_some(), Release);
         self.under_min_isr.store(isr.is_some_and(|isr| isr.is_lt()), Release);
         self.at_min_isr.store(isr.is_some_and(|isr| isr.is_eq()), Relaxed);
+        self.awaits_followers
+            .store(leader.is_some_and(|leader| leader.unmatched_members() > 0), Release);
         self.log_start_offset.store(view.log_start_offset.0, Release);
         self.high_watermark.store(state.high_watermark().0, Release);
         self.log_end_offset.store(state.log.log_end_offset().0, Release);

@@ -227,7 +227,9 @@ impl Partition {
         };
         self.run(wakes);
         self.leave_full_behind();
+        // With FOL-7 the follower drops no committed record. It must not take a gap there for deleted records, and start anew.
         if let FollowReply::Truncate(truncate) = &mut reply
+            && request.doubtful_from != Some(Offset(truncate.end_offset))
             && let Some(end) = self.end_of_gap_at(Offset(truncate.end_offset))
         {
             truncate.deleted_below = end.0;

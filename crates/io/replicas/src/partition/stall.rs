@@ -28,11 +28,12 @@ impl StallMark {
 }
 
 impl Partition {
-    /// The high watermark of a leader that has uncommitted records and min ISR members. It takes no lock.
+    /// The high watermark of a leader that waits for followers, and has min ISR members. It takes no lock.
     pub(crate) fn waits_at(&self) -> Option<Offset> {
         let gauges = self.gauges();
-        let waits = gauges.is_leader && !gauges.under_min_isr && gauges.high_watermark < gauges.log_end_offset;
-        waits.then_some(gauges.high_watermark)
+        let waits =
+            gauges.high_watermark < gauges.log_end_offset || self.gauges.awaits_followers.load(Ordering::Acquire);
+        (waits && gauges.is_leader && !gauges.under_min_isr).then_some(gauges.high_watermark)
     }
 
     /// Whether the replica has got a new role since the last call.

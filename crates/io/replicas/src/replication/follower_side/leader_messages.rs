@@ -33,7 +33,7 @@ fn crowd_pause(waiting: usize) -> Duration {
 }
 
 /// Whether the push is acknowledged only once, after its sync. An acknowledgement before the sync would only free the
-/// leader's window. Each partition holds back at most one small push, so a slow sync leaves the window to other topics.
+/// leader's window. Each partition holds back at most one small push, so it takes a thousand of them to fill the window.
 fn awaits_sync(push: &Push, written: PushOutcome) -> bool {
     written.acknowledgeable_end.0 == push.base_offset && push.records.len() <= HELD_BACK_BYTES
 }
