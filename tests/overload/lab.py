@@ -68,8 +68,9 @@ class Lab:
         def guarded() -> None:
             try:
                 work()
-            except Exception:
-                self._thread_error = traceback.format_exc()
+            except Exception as error:
+                # The first error is the cause. The other threads end because of it.
+                self._thread_error = self._thread_error or (str(error) if isinstance(error, Aborted) else traceback.format_exc())
 
         thread = threading.Thread(target=guarded, daemon=True)
         thread.start()
