@@ -40,7 +40,6 @@ section_build() {
   check 'the binary is static' is_static
   check 'the binary has no deliberate bugs and no paused clock' has_no_test_features
   check rustdoc env RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --locked --document-private-items --keep-going
-  step 'doc tests' cargo test --config .cargo/tests.toml --workspace --doc --locked
 }
 
 # The simulation and the fuzzer at length. They run no binary.
@@ -56,6 +55,7 @@ section_logic() {
   check 'all fuzzing' env KLAMM_FUZZ_INPUTS=2000000 cargo test --config .cargo/tests.toml --locked --package wire --test fuzz
   # With the features of the whole workspace, the crates of the landing check aren't compiled again.
   check 'fuzzing before a login' env KLAMM_FUZZ_INPUTS=100000 cargo test --config .cargo/tests.toml --locked --workspace --test fuzz
+  step 'doc tests' cargo test --config .cargo/tests.toml --workspace --doc --locked
 }
 
 # Damaged files, deletions and undeletes in the simulation.
