@@ -200,6 +200,7 @@ section_soak() {
   install_faults
   install_java
   install git git
+  install mkfs.btrfs btrfs-progs
   install openssl openssl
   install_python_tools
   install_promtool

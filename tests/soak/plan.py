@@ -12,6 +12,8 @@ DISK_BYTES = 6 << 30
 BACKUP_SECONDS = 2 * 3600
 # Records reach the bucket twice: in the journal of a restore point, and in a piece.
 BACKUP_COPIES = 2
+# The file system of the bucket shrinks the streams' records to about a twentieth. The other topics shrink less.
+BACKUP_COMPRESSION = 10
 # Quiet phases and faults lower the mean rate. With the default rate, this share is 50 GB in 90 minutes.
 EXPECTED_SHARE = 0.76
 
@@ -29,5 +31,8 @@ class Plan:
     def backup_bytes(self) -> int:
         return min(self.seconds, BACKUP_SECONDS) * self.steady_rate * BACKUP_COPIES
 
+    def bucket_disk_bytes(self) -> int:
+        return (1 << 30) + self.backup_bytes() // BACKUP_COMPRESSION
+
     def needed_bytes(self) -> int:
-        return 3 * DISK_BYTES + self.backup_bytes()
+        return 3 * DISK_BYTES + self.bucket_disk_bytes()

@@ -5,6 +5,7 @@ import shutil
 import signal
 from pathlib import Path
 
+from bucket import mount_bucket
 from lab import Aborted, Lab, run
 from machine.disk import Disk
 from nodes import CLIENT_PORT, CONTROLLER_PORT, Node, Nodes
@@ -20,8 +21,7 @@ class SecuredNodes(Nodes):
         super().__init__(lab, memory_bytes=MEMORY_BYTES)
         run("ip", "link", "set", "lo", "up")
         self.password = secrets.token_hex(16)
-        self.bucket = lab.data / "bucket"
-        self.bucket.mkdir()
+        self.bucket = mount_bucket(lab, plan.bucket_disk_bytes())
         self._create_certificates()
         self.options += ["--command-config", str(self.client_file("admin")), "--timeout=60s"]
         self.patience = 180

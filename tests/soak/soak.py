@@ -17,7 +17,7 @@ from plan import ROOT, Plan
 from report import page
 from story import Story, show
 
-PROGRAMS = ["ip", "java", "losetup", "mkfs.ext4", "nsenter", "openssl", "prometheus", "unshare"]
+PROGRAMS = ["ip", "java", "losetup", "mkfs.btrfs", "mkfs.ext4", "nsenter", "openssl", "prometheus", "unshare"]
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 

@@ -32,6 +32,8 @@ final class Stream {
     record Shape(String topic, double share, int recordBytes, int run, int lagBytes, String protocol) {}
 
     private static final int FILLER_BYTES = 1 << 20;
+    private static final int WORDS = 8;
+    private static final int WORD_BYTES = 256;
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES;
 
     final Shape shape;
@@ -61,8 +63,19 @@ final class Stream {
         committed = new AtomicLongArray(partitions.size());
         writing = new Progress(sent, acknowledged);
         reading = new Progress(acknowledged, committed);
-        filler = new byte[FILLER_BYTES + shape.recordBytes];
-        new Random(1).nextBytes(filler);
+        filler = filler(FILLER_BYTES + shape.recordBytes);
+    }
+
+    /** A few random words in random order. The bucket's file system can compress that, and a misplaced part still shows. */
+    private static byte[] filler(int length) {
+        var chance = new Random(1);
+        var words = new byte[WORDS * WORD_BYTES];
+        chance.nextBytes(words);
+        var bytes = ByteBuffer.allocate(length);
+        while (bytes.hasRemaining()) {
+            bytes.put(words, chance.nextInt(WORDS) * WORD_BYTES, Math.min(WORD_BYTES, bytes.remaining()));
+        }
+        return bytes.array();
     }
 
     void start() {
