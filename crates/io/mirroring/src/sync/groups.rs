@@ -146,7 +146,8 @@ impl Round<'_> {
         let (outdated, offsets) = (self.outdated(&logs), self.by_shard(groups, &wanted, &logs));
         let stored = self.store(&shards, &offsets, &outdated).await;
         self.gaps.extend(copy_share_groups(mirrors, &starts).await);
-        self.gaps.extend(surplus.remove(self.source, &shards, &logs).await);
+        let kept = surplus.remove(&self.asked.name, self.source, &shards, &logs).await;
+        self.gaps.extend(kept);
         for (_, gap) in &mut self.gaps {
             if let GroupGap::Lagging(name) = gap
                 && is_stopped(&self.topics, name)

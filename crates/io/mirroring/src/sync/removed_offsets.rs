@@ -2,6 +2,9 @@
 //!
 //! A missing offset is no proof: the source also leaves out hidden groups, and the offsets of a deleted topic. So the
 //! group's coordinator must confirm it, and the partition must follow the source. An offset that stays is reported.
+//!
+//! A source that has lost its disks confirms the absence, too, and its tiered partitions may still follow. The loss shows
+//! only in its other partitions, so all partitions of the mirror count.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,13 +12,15 @@ use std::sync::Arc;
 use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, is_changed_here};
 use coordinator::{HeldOffset, OffsetToCopy};
 use futures::future::join_all;
-use mirror::GroupGap;
-use types::{ErrorCode, Offset, TopicIdPartition};
+use metadata::proto::{MirrorPartition, MirrorSeverity};
+use mirror::{GroupGap, Problem};
+use types::{ErrorCode, Offset, TopicIdPartition, TopicPartition};
 
 use super::groups::Logs;
 use super::shards::Shard;
 use super::share_groups::STATES_AT_ONCE;
 use crate::Mirrors;
+use crate::calls::{Asked, statuses};
 use crate::source::{GroupKind, Source};
 
 /// The offsets of this broker's groups that the source hasn't shown.
@@ -62,6 +67,7 @@ impl<'a> Surplus<'a> {
     /// Returns a gap for each group that keeps such an offset.
     pub(super) async fn remove(
         mut self,
+        mirror: &str,
         source: &Source,
         shards: &[Shard<'_>],
         logs: &Logs,
@@ -76,6 +82,9 @@ impl<'a> Surplus<'a> {
         );
         if !self.is_empty() {
             self.confirm(source).await;
+        }
+        if !self.is_empty() {
+            self.rule_out_loss(mirror).await;
         }
         let groups: Vec<&[HeldOffset]> = self
             .offsets
@@ -157,6 +166,26 @@ impl<'a> Surplus<'a> {
         self.keep_unless(is_removed, |held| GroupGap::OnlyHere(held.partition.clone()));
     }
 
+    /// Keeps all offsets if the source lacks mirrored records, or if a partition can't tell that yet.
+    async fn rule_out_loss(&mut self, mirror: &str) {
+        let all = Asked::about_all(self.mirrors, mirror);
+        let partitions = statuses(&all).await.partitions;
+        let mut is_compared = true;
+        for (topic, _) in all.selected().iter().filter(|(_, state)| state.is_running()) {
+            for (partition, _) in topic.partitions() {
+                let status = partitions.get(&TopicPartition {
+                    topic: topic.name.clone(),
+                    partition,
+                });
+                if status.is_some_and(has_diverged) {
+                    return self.keep_unless(|_| false, |held| GroupGap::OnlyHere(held.partition.clone()));
+                }
+                is_compared &= status.is_some_and(|status| status.is_following || has_failed(status));
+            }
+        }
+        self.keep_unless(|_| is_compared, |held| GroupGap::Lagging(held.partition.clone()));
+    }
+
     /// An offset that may not go stays with its group, which gets `gap`. A note hides no other gap.
     fn keep_unless(&mut self, may_go: impl Fn(&HeldOffset) -> bool, gap: impl Fn(&HeldOffset) -> GroupGap) {
         for held in self.offsets.extract_if(.., |held| !may_go(held)) {
@@ -182,6 +211,17 @@ async fn remove_commits(shard: Option<&Shard<'_>>, offsets: &[HeldOffset], logs:
         log: logs.get(&held.partition).copied(),
     }));
     shard?.copy(&removals).await.ok()?.is_empty().then_some(())
+}
+
+/// A status has its problem only as text.
+fn has_diverged(status: &MirrorPartition) -> bool {
+    let diverged = Problem::Diverged.to_string();
+    status.problem.as_ref().is_some_and(|problem| problem.text == diverged)
+}
+
+fn has_failed(status: &MirrorPartition) -> bool {
+    let problem = status.problem.as_ref();
+    problem.is_some_and(|problem| problem.severity() == MirrorSeverity::Blocking)
 }
 
 fn id_of(held: &HeldOffset) -> TopicIdPartition {

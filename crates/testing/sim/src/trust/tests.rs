@@ -27,6 +27,14 @@ fn the_copy_of_a_share_group_is_finished_after_a_crash_of_its_coordinator() {
     assert_eq!(run(Scenario::with_trust(394), 1).violation, None);
 }
 
+/// The source's brokers return blank, but its tiered topic still matches the standby's.
+#[test]
+fn a_standby_keeps_the_offsets_that_its_source_has_lost() {
+    for seed in [31, 44] {
+        assert_eq!(run(Scenario::with_trust(seed), 1).violation, None);
+    }
+}
+
 /// Each test runs one mishap on the smallest clusters. The run must break TRUE with the bug, and pass without it.
 macro_rules! found {
     ($($name:ident: $bug:ident, $part:ident = $mishap:expr;)*) => {$(
