@@ -170,8 +170,9 @@ impl<'a> Surplus<'a> {
     async fn rule_out_loss(&mut self, mirror: &str) {
         let all = Asked::about_all(self.mirrors, mirror);
         let partitions = statuses(&all).await.partitions;
-        let mut is_compared = true;
+        let (mut is_compared, mut running) = (true, BTreeSet::new());
         for (topic, _) in all.selected().iter().filter(|(_, state)| state.is_running()) {
+            running.insert(topic.id);
             for (partition, _) in topic.partitions() {
                 let status = partitions.get(&TopicPartition {
                     topic: topic.name.clone(),
@@ -183,7 +184,11 @@ impl<'a> Surplus<'a> {
                 is_compared &= status.is_some_and(|status| status.is_following || has_failed(status));
             }
         }
-        self.keep_unless(|_| is_compared, |held| GroupGap::Lagging(held.partition.clone()));
+        // A forced stop may have come during this round. It ends the divergence, and the source's say in the offsets.
+        self.keep_unless(
+            |held| is_compared && running.contains(&held.topic.id),
+            |held| GroupGap::Lagging(held.partition.clone()),
+        );
     }
 
     /// An offset that may not go stays with its group, which gets `gap`. A note hides no other gap.

@@ -27,10 +27,11 @@ fn the_copy_of_a_share_group_is_finished_after_a_crash_of_its_coordinator() {
     assert_eq!(run(Scenario::with_trust(394), 1).violation, None);
 }
 
-/// The source's brokers return blank, but its tiered topic still matches the standby's.
+/// The source's brokers return blank, but its tiered topic still matches the standby's. In the second seed, the forced
+/// stop comes during a round that would remove a share group's start offset.
 #[test]
 fn a_standby_keeps_the_offsets_that_its_source_has_lost() {
-    for seed in [31, 44] {
+    for seed in [31, 59] {
         assert_eq!(run(Scenario::with_trust(seed), 1).violation, None);
     }
 }
