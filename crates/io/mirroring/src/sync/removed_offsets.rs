@@ -3,8 +3,10 @@
 //! A missing offset is no proof: the source also leaves out hidden groups, and the offsets of a deleted topic. So the
 //! group's coordinator must confirm it, and the partition must follow the source. An offset that stays is reported.
 //!
-//! A source that has lost its disks confirms the absence, too, and its tiered partitions may still follow. The loss shows
-//! only in its other partitions, so all partitions of the mirror count.
+//! A source that has lost its disks confirms the absence, too, and its tiered partitions may still follow. So one of its
+//! disks must still have the last record that the group has read in some partition. That record is older than the commit,
+//! and a later one at its offset would be a divergence. A loss of some disks may show only in other partitions, so none
+//! of the mirror's may have diverged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +15,7 @@ use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, is_changed_he
 use coordinator::{HeldOffset, OffsetToCopy};
 use futures::future::join_all;
 use metadata::proto::{MirrorPartition, MirrorSeverity};
-use mirror::{GroupGap, Problem};
+use mirror::{GroupGap, Problem, SourceLeader};
 use types::{ErrorCode, Offset, TopicIdPartition, TopicPartition};
 
 use super::groups::Logs;
@@ -81,7 +83,8 @@ impl<'a> Surplus<'a> {
             |held| GroupGap::Lagging(held.partition.clone()),
         );
         if !self.is_empty() {
-            self.confirm(source).await;
+            let leaders = self.confirm(source).await;
+            self.demand_old_record(source, &leaders).await;
         }
         if !self.is_empty() {
             self.rule_out_loss(mirror).await;
@@ -121,7 +124,10 @@ impl<'a> Surplus<'a> {
                 match state {
                     Ok(Some(state)) if state.start_offset > Offset::ZERO => {
                         moved.extend(is_changed_here(&state, held.topic).then_some(&held.group_id));
-                        self.offsets.push(held.clone());
+                        self.offsets.push(HeldOffset {
+                            offset: state.start_offset,
+                            ..held.clone()
+                        });
                     }
                     Ok(_) => {}
                     Err(code) => {
@@ -136,7 +142,8 @@ impl<'a> Surplus<'a> {
         }
     }
 
-    async fn confirm(&mut self, source: &Source) {
+    /// Returns the leaders of the partitions whose offsets may still go.
+    async fn confirm(&mut self, source: &Source) -> BTreeMap<TopicPartition, SourceLeader> {
         let (mut groups, mut topics) = (BTreeMap::new(), BTreeSet::new());
         for held in &self.offsets {
             let kind = if held.is_share {
@@ -150,20 +157,49 @@ impl<'a> Surplus<'a> {
         let image = self.mirrors.image();
         let proven = match source.ask_all_brokers(&groups, &topics).await {
             Ok(proven) => proven,
-            Err(refusal) => return self.keep_unless(|_| false, |_| GroupGap::Refused(refusal.code)),
+            Err(refusal) => {
+                self.keep_unless(|_| false, |_| GroupGap::Refused(refusal.code));
+                return BTreeMap::new();
+            }
         };
-        let is_removed = |held: &HeldOffset| {
-            let (name, found) = (&held.partition, proven.get(&*held.group_id));
-            found
-                .zip(image.mirror_topic(held.topic.id))
-                .is_some_and(|(found, state)| {
-                    let leader = found
-                        .metadata
-                        .leader(name.topic.as_str(), &state.source_topic_id, name.partition);
-                    leader.is_ok() && found.group.lacks(name)
-                })
+        let leader_if_removed = |held: &HeldOffset| {
+            let (name, state) = (&held.partition, image.mirror_topic(held.topic.id)?);
+            let found = proven.get(&*held.group_id).filter(|found| found.group.lacks(name))?;
+            let leader = found
+                .metadata
+                .leader(name.topic.as_str(), &state.source_topic_id, name.partition);
+            Some((name.clone(), leader.ok()?))
         };
-        self.keep_unless(is_removed, |held| GroupGap::OnlyHere(held.partition.clone()));
+        self.keep_unless(
+            |held| leader_if_removed(held).is_some(),
+            |held| GroupGap::OnlyHere(held.partition.clone()),
+        );
+        self.offsets.iter().filter_map(leader_if_removed).collect()
+    }
+
+    /// Keeps a group's offsets unless the record before one of them is on a disk of the source. An offset at the start of
+    /// its log has no such record, and may go with the others or alone.
+    async fn demand_old_record(&mut self, source: &Source, leaders: &BTreeMap<TopicPartition, SourceLeader>) {
+        let extents = source.extents(leaders).await;
+        let (mut proven, mut doubted, mut unanswered) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        for held in &self.offsets {
+            let groups = match extents.get(&held.partition) {
+                None => &mut unanswered,
+                Some(extent) if held.offset <= extent.start => continue,
+                Some(extent) if extent.local_start < held.offset && held.offset <= extent.end => &mut proven,
+                Some(_) => &mut doubted,
+            };
+            groups.insert(Arc::clone(&held.group_id));
+        }
+        // The offset that proves the removal must not go before the others.
+        self.keep_unless(
+            |held| !unanswered.contains(&held.group_id),
+            |held| GroupGap::Lagging(held.partition.clone()),
+        );
+        self.keep_unless(
+            |held| proven.contains(&held.group_id) || !doubted.contains(&held.group_id),
+            |held| GroupGap::OnlyHere(held.partition.clone()),
+        );
     }
 
     /// Keeps all offsets if the source lacks mirrored records, or if a partition can't tell that yet.

@@ -1,7 +1,10 @@
 //! Mirrors of topics whose records are only in a bucket.
 
+use cluster::ClusterBuilder;
+
 use super::clients::ORDERS;
 use super::sites::{STOP, Site, create, nodes};
+use super::undo::has_offset;
 
 /// Tiers the topic, and waits until no record is on the disk.
 fn tier_up_to(site: &Site, end: i64) {
@@ -53,4 +56,42 @@ fn a_failback_compares_a_last_batch_that_is_tiered() {
     old.run(&create("back", &new.0.bootstrap()));
     old.run("mirror start back --truncate --yes --wait");
     old.comes_to_have(ORDERS, "0:a 1:b 2:c 3:d");
+}
+
+#[test]
+fn a_standby_keeps_the_offsets_of_a_blank_source_whose_records_are_all_tiered() {
+    let bucket = tempfile::tempdir().unwrap();
+    let source = ClusterBuilder::separate(1, 1)
+        .property("offsets.topic.num.partitions", "1")
+        .property("log.retention.check.interval.ms", "100")
+        .property("log.initial.task.delay.ms", "0")
+        .property("klamm.bucket.url", &format!("file://{}", bucket.path().display()))
+        .property("remote.log.manager.task.interval.ms", "50");
+    let (mut old, new) = (Site(source.start().unwrap()), Site(nodes(1).start().unwrap()));
+    old.run("topic create orders --partitions 1 --config retention.ms=-1");
+    old.write(ORDERS, "a b");
+    old.commit("billing", ORDERS, 1);
+    tier_up_to(&old, 2);
+    old.run("config alter topic orders -c local.retention.ms=-2");
+    new.run(&create("old", &old.0.bootstrap()));
+    new.run("mirror start old --wait");
+    new.catch_up();
+
+    let broker = old.0.leader(ORDERS.0, ORDERS.1).unwrap();
+    old.0.kill9(broker).unwrap();
+    old.0.node(broker).unwrap().wipe().unwrap();
+    old.0.restart(broker).unwrap();
+    // A record from after the loss proves nothing about the older offset. It does about a newer one.
+    old.write(ORDERS, "c");
+    old.commit("deleted", ORDERS, 3);
+    assert!(!has_offset(&old, "billing"));
+    new.catch_up();
+    assert!(has_offset(&new, "deleted"));
+    old.run("group delete deleted");
+    new.catch_up();
+    assert_eq!(
+        ["billing", "deleted"].map(|group| has_offset(&new, group)),
+        [true, false]
+    );
+    new.says("mirror check old", "group billing: it has an offset in orders-0 here");
 }

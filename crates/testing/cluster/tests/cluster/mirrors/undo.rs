@@ -6,7 +6,7 @@ use rdkafka::{Offset, TopicPartitionList};
 use super::clients::{ORDERS, PATIENCE};
 use super::sites::{STOP, Site, create, nodes, two_sites};
 
-fn has_offset(site: &Site, group: &str) -> bool {
+pub(super) fn has_offset(site: &Site, group: &str) -> bool {
     let mut list = TopicPartitionList::new();
     list.add_partition(ORDERS.0, ORDERS.1);
     let list = site.consumer(group).committed_offsets(list, PATIENCE).unwrap();

@@ -129,6 +129,8 @@ pub struct HeldOffset {
     pub group_id: Arc<str>,
     /// The partition.
     pub partition: TopicPartition,
+    /// The next offset to read. It is -1 for a share group.
+    pub offset: Offset,
     /// The partition's topic.
     pub topic: MirroredTopic,
     /// Whether it is a share group. Only its state tells whether it has a start offset, and who has set it.
@@ -234,12 +236,13 @@ impl GroupShard {
             // A group that has moved still needs the copies for partitions in which it hasn't committed yet.
             let has_moved = !group.is_empty() || self.has_own_commits(id, cluster);
             let share = self.groups.share(id);
-            let held = |name: &TopicName, partition, topic, is_copy: bool| HeldOffset {
+            let held = |name: &TopicName, partition, offset, topic, is_copy: bool| HeldOffset {
                 group_id: Arc::clone(id),
                 partition: TopicPartition {
                     topic: name.clone(),
                     partition,
                 },
+                offset,
                 topic,
                 is_share: share.is_some(),
                 is_removable: is_copy && !has_moved,
@@ -252,7 +255,8 @@ impl GroupShard {
                     let author = Author::of(offset, topic);
                     let is_valid =
                         offset.offset >= Offset::ZERO && !is_of_deleted_topic(name, offset.topic_id, cluster);
-                    (is_valid && author != Author::Client).then(|| held(name, *index, topic, author == Author::Mirror))
+                    (is_valid && author != Author::Client)
+                        .then(|| held(name, *index, offset.offset, topic, author == Author::Mirror))
                 }));
             }
             for (topic_id, listed) in share.into_iter().flat_map(|group| &group.topics.initialized) {
@@ -262,7 +266,7 @@ impl GroupShard {
                 {
                     // No mark tells a copied start offset from one that is older than an adoption.
                     let indexes = listed.partitions.iter();
-                    all.extend(indexes.map(|index| held(&listed.name, *index, topic, !topic.is_adopted)));
+                    all.extend(indexes.map(|index| held(&listed.name, *index, Offset(-1), topic, !topic.is_adopted)));
                 }
             }
         }
