@@ -20,6 +20,7 @@ ORDINARY: dict[str, Callable[[Lab], None]] = {
     "all-disks-stall": disk.all_disks_stall,
     "one-disk-stalls": disk.one_disk_stalls,
     "slow-reads": disk.slow_reads,
+    "refill": disk.refill,
     "slow-syncs": election.slow_syncs,
     "consumers": memory.consumers,
     "producer-ids": memory.producer_ids,

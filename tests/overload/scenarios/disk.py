@@ -1,4 +1,4 @@
-"""Goals 1 and 2: disks that are slow, or stall."""
+"""Goals 1, 2 and 8: disks that are slow, or stall."""
 
 import math
 from time import monotonic
@@ -145,3 +145,43 @@ def slow_reads(lab: Lab) -> None:
     judge_recovery(nodes)
     roles.judge()
     bystanders.judge()
+
+
+def refill(lab: Lab) -> None:
+    """A node with a disk of 8 MB/s catches up on 600 partitions. A burst goes to partitions that are in sync again."""
+    rate, partitions = 8 * MB, 600
+    nodes = Nodes(lab, memory_bytes=192 * MB)
+    disks = nodes.add_disks()
+    nodes.start()
+    nodes.create_topic("live", 3)
+    nodes.create_topic("history", partitions)
+    victim = nodes.all[nodes.active_controller().id % 3]
+    disk = disks.pop(victim.id)
+
+    def isr_sizes() -> set[int]:
+        return {len(it.isr) for it in nodes.partitions("live").values()}
+
+    lab.wait_for("the node's logs", lambda: len(list(victim.folder.glob("data/history-*"))) == partitions)
+    victim.kill()
+    lab.wait_for("the node to leave the ISR", lambda: isr_sizes() == {2})
+    history = Backfill(nodes, "history", partitions * MB * 3 // 4)
+    history.wait()
+    disk.limit(rate)
+    began = monotonic()
+    victim.start()
+    lab.wait_for("the node to join the ISR of the empty partitions", lambda: isr_sizes() == {3})
+    burst = Backfill(nodes, "live", 3 * rate, queue_bytes=rate)
+
+    def has_burst_ended() -> bool:
+        # On a busy leader, the page cache keeps a record only for seconds.
+        for other in disks.values():
+            other.evict("live")
+        return burst.has_ended()
+
+    lab.at_most("goal 8, the burst is acknowledged after", nodes.run_until(has_burst_ended, 120), 25, "s")
+    lab.at_least("the refill wasn't over: partitions out of sync", sum(len(it.isr) < 3 for it in nodes.partitions("history").values()), 1)
+    burst.wait()
+    lab.wait_for("the end of the refill", lambda: victim.page("/readyz?in-sync"), 600)
+    lab.at_least(f"refill, of {rate // MB} MB/s", 100 * history.acknowledged_bytes() / rate / (monotonic() - began), 60, "%")
+    disk.release()
+    Replay(burst).judge()

@@ -11,6 +11,8 @@
 //!   `leader_side/follower_stream`).
 //! - REPL-4: only one lane replicates a partition at a time. Each assignment of the partition to a lane has an
 //!   increasing number, its *turn*, and only the newest turn is valid.
+//! - Partitions whose producers wait for the follower don't queue behind those that catch up (REPL-6, in
+//!   `leader_side/follower_stream`).
 
 mod follower_side;
 mod leader_side;

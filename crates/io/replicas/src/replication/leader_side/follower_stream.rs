@@ -1,44 +1,33 @@
-//! The leader's end of a replication stream.
-//!
-//! The reader half handles the follower's requests and acknowledgements. The writer half sends replies and records. The
-//! reader never waits for the follower, so a slow follower can't block its own acknowledgements.
+//! What a leader sends next on a replication stream.
 //!
 //! REPL-3: a new high watermark or log start offset (here called a *mark*) is sent with the next records, or alone
 //! after [`MARK_DELAY`]. Sending each mark at once would double the number of messages when a producer sends small
 //! batches.
+//!
+//! REPL-6: producers wait only for the partitions in which the follower is in the ISR. They share a stream with hundreds
+//! of others while it refills a disk, and a turn for each can take longer than a producer waits. So the messages begin
+//! alternately with the two kinds, and each kind gets at least half of the stream.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
-use logging::Reminder;
 use parking_lot::Mutex;
-use partition::{EpochMismatch, FollowRefusal, FollowRequest};
-use rpc::proto::follower_to_leader::Message as FromFollower;
 use rpc::proto::leader_to_follower::Message as ToFollower;
-use rpc::proto::{
-    AckBatch, FollowAppends, FollowBehind, FollowPartition, FollowRefused, FollowerToLeader, Lane, LeaderToFollower,
-    ProbeReply, PushBatch, ReplicationAccepted,
-};
-use rpc::{Link, PeerIdentity, ReplicationService};
+use rpc::proto::{FollowRefused, PushBatch};
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout, timeout_at};
-use types::{BrokerEpoch, BrokerId, ErrorCode, FollowId, LeaderEpoch, Offset, TopicId, TopicIdPartition, Uuid};
+use tokio::time::{Instant, timeout_at};
+use types::{BrokerId, ErrorCode, FollowId};
 
 use crate::manager::ReplicaManager;
-use crate::partition::{ColdRead, FollowReply, NextPush, PushStream};
+use crate::partition::{ColdRead, NextPush, PushStream};
 
 use super::cold_reads::{ColdFollow, ColdReads};
 use super::follows::Follows;
 use super::ready_queue::ReadyQueue;
 use crate::replication::throttle::Sending;
 
-/// A follower must send its first message within this time.
-const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum number of replies that may be queued for a follower, beyond one for each replica on this broker.
-const REPLIES_MAX: usize = 100_000;
 /// How long a new high watermark or log start offset may wait to share a message with records. The delay is safe: a
 /// follower that becomes leader meanwhile only starts with a lower high watermark.
 const MARK_DELAY: Duration = Duration::from_millis(5);
@@ -52,12 +41,16 @@ const LARGEST_PUSHES_BYTES: usize = 64 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct FollowerStream {
     ready: Mutex<ReadyQueue>,
+    /// The partitions that have left `ready` without their turn, because the follower isn't in their ISR (REPL-6).
+    lagging: Mutex<ReadyQueue>,
+    /// Whether the next message begins with those.
+    is_lagging_first: AtomicBool,
     /// The partitions with a new high watermark or log start offset to send.
     moved: Mutex<ReadyQueue>,
     /// Whether the writer will wake up within [`MARK_DELAY`] to send any new high watermarks and log start offsets.
     awaits_marks: AtomicBool,
-    replies: Mutex<VecDeque<ToFollower>>,
-    follows: Mutex<Follows>,
+    pub(super) replies: Mutex<VecDeque<ToFollower>>,
+    pub(super) follows: Mutex<Follows>,
     in_flight: AtomicUsize,
     /// The limit for `in_flight` (REPL-1). It bounds the memory that a stalled follower ties up.
     window_bytes: usize,
@@ -79,7 +72,7 @@ struct DelayedFollows {
 }
 
 impl FollowerStream {
-    fn new(replica: BrokerId, largest_pushes: u64, window_bytes: usize) -> Self {
+    pub(super) fn new(replica: BrokerId, largest_pushes: u64, window_bytes: usize) -> Self {
         let named = usize::try_from(largest_pushes).ok().filter(|named| *named > 0);
         Self {
             replica,
@@ -100,7 +93,7 @@ impl FollowerStream {
     }
 
     /// Waits until there may be something to send.
-    async fn has_news(&self) {
+    pub(super) async fn has_news(&self) {
         let news = self.notify.notified();
         let held = self.held.lock().until;
         let marks = self.awaits_marks.load(Ordering::Acquire);
@@ -134,14 +127,15 @@ impl FollowerStream {
     }
 
     /// Queues a throttled partition for sending again after the follower's acknowledgement. With a follower throttle,
-    /// the leader sends no more records while earlier ones are unacknowledged.
-    fn release(&self, follow: FollowId) {
-        if self.held.lock().follows.remove(follow) {
+    /// the leader sends no more records while earlier ones are unacknowledged. A lagging partition may have joined the ISR.
+    pub(super) fn release(&self, follow: FollowId) {
+        let was_held = self.held.lock().follows.remove(follow);
+        if was_held || self.lagging.lock().contains(follow) {
             self.mark_ready(follow);
         }
     }
 
-    fn reply(&self, message: ToFollower) {
+    pub(super) fn reply(&self, message: ToFollower) {
         self.replies.lock().push_back(message);
         self.notify.notify_one();
     }
@@ -175,15 +169,24 @@ impl FollowerStream {
     }
 
     /// Collects records for the next message to the follower, within the limit of unacknowledged bytes. Never blocks.
-    fn gather(self: &Arc<Self>, replicas: &Arc<ReplicaManager>) -> PushBatch {
+    pub(super) fn gather(self: &Arc<Self>, replicas: &Arc<ReplicaManager>) -> PushBatch {
         let mut batch = PushBatch::default();
         let mut bytes = 0;
         self.release_held();
-        if !self.ready.lock().is_empty() {
+        let is_lagging_first = self.is_lagging_first.load(Ordering::Relaxed);
+        let [first, second] = match is_lagging_first {
+            true => [&self.lagging, &self.ready],
+            false => [&self.ready, &self.lagging],
+        };
+        if [first, second].iter().any(|queue| !queue.lock().is_empty()) {
             self.queue_marks();
         }
         while bytes < MESSAGE_BYTES && !self.over_budget() {
-            let Some(follow) = self.ready.lock().pop() else { break };
+            let preferred = first.lock().pop();
+            let must_count = !is_lagging_first && preferred.is_some();
+            let Some(follow) = preferred.or_else(|| second.lock().pop()) else {
+                break;
+            };
             let read = self.cold_reads.take(follow).map(|(sending, cold, waiting)| {
                 self.ready.lock().append(waiting);
                 (sending, cold)
@@ -195,6 +198,10 @@ impl FollowerStream {
                 // The throttle isn't checked again, because it allowed these records before the disk read.
                 Some((sending, cold)) => (sending, Some(cold)),
                 None if self.held.lock().follows.contains(follow) => continue,
+                None if must_count && !partition.counts(self.replica) => {
+                    self.lagging.lock().push(follow);
+                    continue;
+                }
                 None => {
                     let in_flight = || partition.in_flight(&**self, follow);
                     (replicas.sending(&partition, self.replica, in_flight), None)
@@ -249,6 +256,7 @@ impl FollowerStream {
         if bytes > 0 {
             // The follower's acknowledgements will advance the high watermark. Marks alone aren't acknowledged.
             self.awaits_marks.store(true, Ordering::Release);
+            self.is_lagging_first.store(!is_lagging_first, Ordering::Relaxed);
         }
         batch
     }
@@ -274,216 +282,7 @@ impl PushStream for FollowerStream {
     }
 }
 
-/// Serves the replication streams of all followers.
-#[derive(Debug)]
-pub struct ReplicationServer {
-    replicas: Arc<ReplicaManager>,
-    identity: PeerIdentity,
-    refusals: Reminder,
-}
-
-impl ReplicationServer {
-    /// Creates a server that replicates this broker's partitions to their followers.
-    #[must_use]
-    pub fn new(replicas: Arc<ReplicaManager>, identity: PeerIdentity) -> Self {
-        Self {
-            replicas,
-            identity,
-            refusals: Reminder::default(),
-        }
-    }
-}
-
-#[async_trait]
-impl ReplicationService for ReplicationServer {
-    async fn stream(&self, link: Link<LeaderToFollower, FollowerToLeader>) {
-        let Link { tx, mut rx } = link;
-        let Ok(Some(FollowerToLeader {
-            message: Some(FromFollower::Hello(hello)),
-        })) = timeout(HELLO_TIMEOUT + self.identity.delays().own_slack(), rx.recv()).await
-        else {
-            return;
-        };
-        let header = match self.identity.check(hello.header.as_ref()) {
-            Ok(header) => header,
-            Err(refusal) => {
-                if self.refusals.is_due() {
-                    logging::warn!(reason = %refusal, "refused a follower's replication stream");
-                }
-                return;
-            }
-        };
-        let peer = Peer {
-            replica: BrokerId(header.node_id),
-            broker_epoch: BrokerEpoch(header.broker_epoch),
-            tail_lane: hello.lane() == Lane::Tail,
-        };
-        let window = self.replicas.shared().replication_window();
-        let stream = Arc::new(FollowerStream::new(peer.replica, hello.largest_pushes_bytes, window));
-        let accepted = ReplicationAccepted {
-            broker_epoch: self.replicas.shared().broker_epoch().0,
-        };
-        stream.reply(ToFollower::Accepted(accepted));
-        let sign = self.replicas.shared().follower_signs.of(peer.replica);
-        let read = async {
-            while let Some(message) = rx.recv().await {
-                sign.on_message();
-                let queued = stream.replies.lock().len();
-                if queued > REPLIES_MAX && queued > REPLIES_MAX + self.replicas.partition_count() {
-                    logging::warn!(follower_id = %peer.replica,
-                        reason = "the follower doesn't read the replies",
-                        "closing a follower's replication stream");
-                    break;
-                }
-                match message.message {
-                    Some(FromFollower::Follow(follow)) => self.on_follow(&stream, &peer, &follow),
-                    Some(FromFollower::Acks(acks)) => on_acks(&stream, &acks),
-                    Some(FromFollower::Unfollow(unfollow)) => {
-                        let follow_id = FollowId(unfollow.follow_id);
-                        let followed = stream.follows.lock().remove(follow_id);
-                        if let Some(partition) = followed {
-                            partition.on_unfollow(&*stream, follow_id);
-                        }
-                    }
-                    Some(FromFollower::Probe(_)) => stream.reply(ToFollower::Probed(ProbeReply {})),
-                    Some(FromFollower::ReadCopy(request)) => {
-                        stream.reply(ToFollower::Copy(self.replicas.read_copy(peer.replica, &request).await));
-                    }
-                    Some(FromFollower::Hello(_)) => break,
-                    // Ignore an unknown message type. It is an optional message of a newer release.
-                    None => {}
-                }
-            }
-        };
-        let send = |message| tx.send(LeaderToFollower { message: Some(message) });
-        let write = async {
-            loop {
-                let reply = stream.replies.lock().pop_front();
-                if let Some(reply) = reply {
-                    if send(reply).await.is_err() {
-                        break;
-                    }
-                    continue;
-                }
-                let batch = stream.gather(&self.replicas);
-                if batch.pushes.is_empty() {
-                    stream.has_news().await;
-                    continue;
-                }
-                if send(ToFollower::Pushes(batch)).await.is_err() {
-                    break;
-                }
-            }
-        };
-        tokio::select! {
-            // Polls the reader first. Its messages may need replies, which the writer then sends without another
-            // wake-up.
-            biased;
-            () = read => {}
-            () = write => {}
-        }
-        let follows = std::mem::take(&mut stream.follows.lock().by_id);
-        for (follow_id, partition) in follows {
-            partition.on_unfollow(&*stream, follow_id);
-        }
-    }
-}
-
-#[derive(Debug)]
-struct Peer {
-    replica: BrokerId,
-    broker_epoch: BrokerEpoch,
-    tail_lane: bool,
-}
-
-impl ReplicationServer {
-    fn on_follow(&self, stream: &Arc<FollowerStream>, peer: &Peer, follow: &FollowPartition) {
-        let follow_id = follow.follow_id;
-        let Ok(topic_id) = <[u8; 16]>::try_from(follow.topic_id.as_ref()) else {
-            stream.reply(refused(follow_id, ErrorCode::InvalidRequest, "a topic id has 16 bytes"));
-            return;
-        };
-        let id = TopicIdPartition {
-            topic_id: TopicId(Uuid::from_bytes(topic_id)),
-            partition: types::PartitionIndex(follow.partition),
-        };
-        let Some(partition) = self.replicas.partition(id) else {
-            stream.reply(refused(
-                follow_id,
-                ErrorCode::UnknownTopicId,
-                "this broker hosts no such replica",
-            ));
-            return;
-        };
-        let request = FollowRequest {
-            replica: peer.replica,
-            broker_epoch: peer.broker_epoch,
-            follow_id: FollowId(follow_id),
-            leader_epoch: LeaderEpoch(follow.leader_epoch),
-            offset: Offset(follow.offset),
-            acknowledgeable_end: Offset(follow.acknowledgeable_end),
-            last_epoch: LeaderEpoch(follow.last_epoch),
-            doubtful_from: follow.doubtful_from.map(Offset),
-        };
-        // Register the partition with the stream first. Once `on_follow` has accepted the follower's request, the
-        // stream may be asked to send the partition's records at any moment.
-        stream
-            .follows
-            .lock()
-            .insert(FollowId(follow_id), Arc::clone(&partition));
-        let offsets = (Offset(follow.log_start_offset), follow.removal_horizon.map(Offset));
-        let reply = match partition.on_follow(&request, offsets, Arc::clone(stream) as _, peer.tail_lane) {
-            FollowReply::Appends {
-                log_end,
-                removal_horizon,
-                lost_below,
-            } => {
-                stream.reply(ToFollower::Appends(FollowAppends {
-                    follow_id,
-                    leader_log_end: log_end.0,
-                    removal_horizon: removal_horizon.0,
-                    lost_below: lost_below.0,
-                }));
-                stream.mark_ready(FollowId(follow_id));
-                return;
-            }
-            FollowReply::Behind => ToFollower::Behind(FollowBehind { follow_id }),
-            FollowReply::Truncate(truncate) => ToFollower::Truncate(truncate),
-            FollowReply::Restart(restart) => ToFollower::Restart(restart),
-            FollowReply::NotLeader => refused(
-                follow_id,
-                ErrorCode::NotLeaderOrFollower,
-                "this broker isn't the leader",
-            ),
-            FollowReply::Refused(refusal) => refused(follow_id, code_of(&refusal), &refusal.to_string()),
-        };
-        stream.follows.lock().remove(FollowId(follow_id));
-        stream.reply(reply);
-    }
-}
-
-fn on_acks(stream: &FollowerStream, acks: &AckBatch) {
-    for ack in &acks.acks {
-        let follow_id = FollowId(ack.follow_id);
-        let partition = stream.follows.lock().by_id.get(&follow_id).cloned();
-        if let Some(partition) = partition {
-            partition.on_ack(stream, ack);
-            stream.release(follow_id);
-        }
-    }
-}
-
-fn code_of(refusal: &FollowRefusal) -> ErrorCode {
-    match refusal {
-        FollowRefusal::Epoch(EpochMismatch::Fenced(_)) => ErrorCode::FencedLeaderEpoch,
-        FollowRefusal::Epoch(EpochMismatch::Unknown(_)) => ErrorCode::UnknownLeaderEpoch,
-        FollowRefusal::NotReplica(_) => ErrorCode::NotLeaderOrFollower,
-        FollowRefusal::Superseded(_) => ErrorCode::StaleBrokerEpoch,
-        FollowRefusal::TooOldForIsr(_) => ErrorCode::OffsetNotAvailable,
-    }
-}
-
-fn refused(follow_id: u64, code: ErrorCode, message: &str) -> ToFollower {
+pub(super) fn refused(follow_id: u64, code: ErrorCode, message: &str) -> ToFollower {
     ToFollower::Refused(FollowRefused {
         follow_id,
         error_code: i32::from(code.code()),

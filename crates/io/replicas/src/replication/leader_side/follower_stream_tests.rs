@@ -3,11 +3,14 @@ use std::collections::BTreeSet;
 use metadata::PartitionRegistration;
 use partition::Acks;
 use records::{Batch, BatchBuilder, NewRecord};
-use rpc::proto::ReplicationHello;
+use rpc::proto::follower_to_leader::Message as FromFollower;
+use rpc::proto::{FollowPartition, FollowerToLeader, Lane, LeaderToFollower, ReplicationHello};
+use rpc::{Link, PeerIdentity, ReplicationService};
 use storage::testing::MemoryFileSystem;
 use tokio::time::timeout;
-use types::{PartitionEpoch, PartitionIndex};
+use types::{BrokerEpoch, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex};
 
+use super::super::server::{HELLO_TIMEOUT, Peer, ReplicationServer};
 use super::*;
 use crate::BlockingPool;
 use crate::testing::LoneReplicas;
@@ -148,4 +151,41 @@ async fn the_writer_sets_no_timer_after_a_message_without_records() {
     stream.queue_marks();
     assert_eq!(stream.gather(&lone.replicas).pushes[0].log_start_offset, 1);
     assert!(!stream.awaits_marks.load(Ordering::Acquire));
+}
+
+/// The topics of the next `count` messages, for a follower that is only in the ISR of the topics in upper case.
+async fn senders(topics: &[&'static str], count: usize) -> Vec<&'static str> {
+    let lone = LoneReplicas::with_topics(topics).await;
+    let server = ReplicationServer::new(Arc::clone(&lone.replicas), PeerIdentity::new(BrokerId(1), None));
+    let peer = Peer {
+        replica: BrokerId(2),
+        broker_epoch: BrokerEpoch(2),
+        tail_lane: false,
+    };
+    let stream = Arc::new(FollowerStream::new(peer.replica, 0, 64 << 20));
+    for (id, topic) in (0..).zip(topics) {
+        if topic.starts_with(char::is_uppercase) {
+            let partition = lone.replicas.partition_by_name(topic, PartitionIndex(0)).unwrap();
+            partition.apply_registration(&PartitionRegistration {
+                replicas: vec![BrokerId(1), BrokerId(2)],
+                isr: vec![BrokerId(1), BrokerId(2)],
+                leader_epoch: LeaderEpoch(7),
+                partition_epoch: PartitionEpoch(7),
+                ..(**lone.shared.image.load().partition(partition.id()).unwrap()).clone()
+            });
+        }
+        let FromFollower::Follow(request) = follow(&lone, id, topic, MESSAGE_BYTES) else {
+            unreachable!()
+        };
+        server.on_follow(&stream, &peer, &request);
+    }
+    let pushes = (0..count).flat_map(|_| stream.gather(&lone.replicas).pushes);
+    let with_records = pushes.filter(|push| !push.records.is_empty());
+    Vec::from_iter(with_records.map(|push| topics[usize::try_from(push.follow_id).unwrap()]))
+}
+
+#[tokio::test(start_paused = true)]
+async fn partitions_in_and_outside_the_isr_take_turns() {
+    assert_eq!(senders(&["a", "b", "c", "X", "Y"], 5).await, ["X", "a", "Y", "b", "c"]);
+    assert_eq!(senders(&["a", "X", "Y", "Z"], 4).await, ["X", "a", "Y", "Z"]);
 }

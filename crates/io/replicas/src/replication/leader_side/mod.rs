@@ -7,9 +7,10 @@ mod follower_stream;
 mod follows;
 mod isr_reporter;
 mod ready_queue;
+mod server;
 mod stall_watch;
 
 pub(crate) use follower_signs::FollowerSigns;
-pub use follower_stream::ReplicationServer;
 pub use isr_reporter::report_isr_changes;
+pub use server::ReplicationServer;
 pub use stall_watch::StallWatch;
