@@ -54,5 +54,7 @@ class Series:
 
 def keeps_growing(floors: Sequence[float], slack: float) -> bool:
     """Whether the floors have risen by more than `slack`, in several steps and up to the end. One step is no growth."""
-    rises = [later - earlier > slack / len(floors) for earlier, later in pairwise(floors)]
-    return sum(rises) > 1 and rises[-1] and floors[-1] - floors[0] > slack
+    # A leak is never freed, so at any time it was no larger than each later floor.
+    kept = [min(floors[index:]) for index in range(len(floors))]
+    rises = [later - earlier > slack / len(kept) for earlier, later in pairwise(kept)]
+    return sum(rises) > 1 and rises[-1] and kept[-1] - kept[0] > slack

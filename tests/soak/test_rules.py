@@ -34,6 +34,10 @@ class Rules(unittest.TestCase):
         self.assertFalse(keeps_growing([100, 150, 200, 200], slack=24))
         self.assertFalse(grows(lambda time: 10 + 20 * time / DAY))
 
+    def test_what_was_freed_again_is_no_growth(self) -> None:
+        self.assertFalse(keeps_growing([91, 133, 74, 140], slack=24))
+        self.assertTrue(keeps_growing([91, 150, 120, 160], slack=24))
+
     def test_only_a_fault_excuses_a_stall_and_only_its_own_alerts(self) -> None:
         story = Story(Plan(60, 1, 1, 1))
         with story.during("peak", False, frozenset({"scarce"})):
