@@ -49,8 +49,8 @@ class Cluster:
     def wait_until_healthy(self) -> None:
         self.lab.wait_for("a healthy cluster", lambda: self.describe().is_ok, every=2)
 
-    def create_topic(self, name: str, partitions: int) -> None:
-        self.change("topic", "create", name, f"--partitions={partitions}")
+    def create_topic(self, name: str, partitions: int, *settings: str) -> None:
+        self.change("topic", "create", name, f"--partitions={partitions}", *(f"--config={it}" for it in settings))
         self.topics[name] = partitions
         self.lab.wait_for(f"the topic {name}", lambda: self.partitions(name))
 

@@ -12,8 +12,10 @@ from collections.abc import Callable
 from pathlib import Path
 from time import monotonic
 
+from kafka import KafkaNodes
 from lab import STOP_SIGNALS, Aborted, Lab
-from scenarios import compose, cpu, disk, election, memory, network
+from nodes import Nodes
+from scenarios import comparisons, compose, cpu, disk, election, memory, network
 
 ORDINARY: dict[str, Callable[[Lab], None]] = {
     "slow-disks": disk.slow_disks,
@@ -31,14 +33,18 @@ ORDINARY: dict[str, Callable[[Lab], None]] = {
     "slow-follower": network.slow_follower,
 }
 ON_REQUEST: dict[str, Callable[[Lab], None]] = {"full-size": disk.full_size, "compose": compose.replay_and_kill}
-SCENARIOS = ORDINARY | ON_REQUEST
+COMPARISONS: dict[str, Callable[[Lab, type[Nodes]], None]] = {"outrun": comparisons.outrun, "power-cut": comparisons.power_cut}
+SCENARIOS = ORDINARY | ON_REQUEST | COMPARISONS
 
 
-def run_here(name: str, short: bool, keep_logs: bool) -> bool:
+def run_here(name: str, short: bool, keep_logs: bool, system: type[Nodes]) -> bool:
     lab = Lab(name, short, Path(tempfile.mkdtemp(prefix=f"klamm-{name}-")))
     with lab.cleanup:
         try:
-            SCENARIOS[name](lab)
+            if name in COMPARISONS:
+                COMPARISONS[name](lab, system)
+            else:
+                (ORDINARY | ON_REQUEST)[name](lab)
         except Aborted as reason:
             lab.fail(str(reason))
         except Exception:
@@ -79,22 +85,25 @@ def run_each(names: list[str], options: list[str]) -> bool:
 
 
 def main() -> None:
-    listing = [f"  {name:22}{'On request. ' if name in ON_REQUEST else ''}{it.__doc__}" for name, it in SCENARIOS.items()]
+    listing = [f"  {name:22}{'' if name in ORDINARY else 'On request. '}{it.__doc__}" for name, it in SCENARIOS.items()]
     parser = argparse.ArgumentParser(
         "run.sh", description=__doc__, epilog="\n".join(["scenarios:", *listing]), formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--short", action="store_true", help="about a minute for each scenario, with sizes that suit a debug binary")
+    parser.add_argument("--kafka", action="store_true", help=f"run Apache Kafka instead of Klamm, in {' or '.join(COMPARISONS)}")
     parser.add_argument("--keep-logs", action="store_true", help="also keep the logs of a scenario that passes")
     parser.add_argument("--here", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("names", nargs="*", metavar="SCENARIO")
     given = parser.parse_args()
     if unknown := set(given.names) - SCENARIOS.keys():
         parser.error(f"there is no scenario {', '.join(unknown)}")
+    if given.kafka and not (given.names and set(given.names) <= COMPARISONS.keys()):
+        parser.error(f"--kafka needs the scenario {' or '.join(COMPARISONS)}")
     if os.geteuid():
         parser.error("cgroups, loop devices and network namespaces need root")
     if given.here:
         # An ordinary exit would wait for the clients of an aborted scenario, whose nodes are gone.
-        os._exit(0 if run_here(given.names[0], given.short, given.keep_logs) else 1)
+        os._exit(0 if run_here(given.names[0], given.short, given.keep_logs, KafkaNodes if given.kafka else Nodes) else 1)
     options = [it for it in sys.argv[1:] if it not in given.names]
     sys.exit(0 if run_each(given.names or list(ORDINARY), options) else 1)
 

@@ -39,7 +39,13 @@ class Node:
         self.binary = lab.binary
 
     def start(self) -> None:
-        self.process = self._lab.spawn(f"node{self.id}", *self.cgroup.enter(), *self.link.enter, self.binary, "server", self.properties)
+        self._spawn(self.binary, "server", self.properties)
+
+    def _spawn(self, *command: object) -> None:
+        self.process = self._lab.spawn(f"node{self.id}", *self.cgroup.enter(), *self.link.enter, *command)
+
+    def is_ready(self) -> bool:
+        return self.page("/readyz") is not None
 
     def kill(self) -> None:
         self.process.kill()
@@ -72,9 +78,11 @@ class Node:
 
 
 class Nodes(Cluster):
+    node_type = Node
+
     def __init__(self, lab: Lab, brokers: int = 3, separate_controllers: int = 0, memory_bytes: int = 512 * MB) -> None:
         create_bridge()
-        self.all = [Node(lab, id, memory_bytes) for id in range(1, brokers + separate_controllers + 1)]
+        self.all = [self.node_type(lab, id, memory_bytes) for id in range(1, brokers + separate_controllers + 1)]
         self.controllers = self.all[brokers:] or self.all
         self.peak_bytes = 0
         super().__init__(lab, {node.id: Address(node.link.host, CLIENT_PORT) for node in self.all[:brokers]})
@@ -89,7 +97,7 @@ class Nodes(Cluster):
             settings = self._settings(node, secure_listener) | security
             node.properties.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
             node.start()
-        if self.run_until(lambda: all(node.page("/readyz") for node in self.all), 120) is None:
+        if self.run_until(lambda: all(node.is_ready() for node in self.all), 120) is None:
             raise Aborted("the nodes aren't ready after 120 s")
 
     def _settings(self, node: Node, secure_listener: bool) -> dict[str, object]:

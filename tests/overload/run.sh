@@ -38,6 +38,8 @@ classes=$tools/classes-$(sha256sum <"$here/witnesses/Ledger.java" | cut -c 1-16)
 CLASSPATH="$classes:$(jars clients "$CLIENTS_VERSION")/*"
 export CLASSPATH
 [ -f "$classes/Ledger.class" ] || locked overload compile -d "$classes" "$here/witnesses/Ledger.java"
+# A scenario can't download, because it has no network.
+[[ " $* " != *" --kafka "* ]] || bash "$root/tests/chaos/kafka.sh" "$tools" java >/dev/null
 
 # No setting of the caller may lead a node or a command away from this machine.
 unset "${!KAFKA_@}" "${!KLAMM_@}"

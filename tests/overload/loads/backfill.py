@@ -30,6 +30,7 @@ class Backfill:
         self._rate = rate
         self._queue_bytes = queue_bytes
         self._stopped = threading.Event()
+        self._is_abandoned = False
         cluster.lab.cleanup.callback(self._stopped.set)
         self._threads = [cluster.lab.thread(partial(self._write, index)) for index in range(len(HEAVY_CLIENTS))]
 
@@ -51,7 +52,9 @@ class Backfill:
                 number += len(HEAVY_CLIENTS)
             except BufferError:
                 producer.poll(0.1)
-        producer.flush()
+        while producer.flush(0.1):
+            if self._is_abandoned:
+                producer.purge()
 
     def _delivered(self, error: KafkaError | None, message: Message) -> None:
         if error:
@@ -73,6 +76,12 @@ class Backfill:
     def stop(self) -> None:
         self._stopped.set()
         self.wait()
+
+    def abandon(self) -> None:
+        """Gives up the records that have no acknowledgement yet."""
+        self._is_abandoned = True
+        self._stopped.set()
+        self.cluster.lab.wait_for("the producers to end", self.has_ended)
 
 
 def filled_topic(cluster: Cluster, topic: str, partitions: int, total_bytes: int) -> Backfill:

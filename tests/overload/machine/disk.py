@@ -29,8 +29,21 @@ class Disk:
         self._queue = Path("/sys/block", upper.name, "queue")
         self._tune("nr_requests", QUEUED_REQUESTS)
         self._tune("read_ahead_kb", 128)
-        run("mount", "-o", "noinit_itable", upper, folder)
-        lab.cleanup.callback(run, "umount", folder)
+        self._device = upper
+        self.mount()
+        lab.cleanup.callback(self._unmount)
+
+    def mount(self) -> None:
+        run("mount", "-o", "noinit_itable", self._device, self._folder)
+
+    def _unmount(self) -> None:
+        if self._folder.is_mount():
+            run("umount", self._folder)
+
+    def cut_power(self) -> None:
+        """Drops all that is only in the page cache. The node must have ended. `mount` brings the disk back."""
+        run("xfs_io", "-x", "-c", "shutdown", self._folder)
+        self._unmount()
 
     def _attach(self, backing: Path) -> Path:
         device = Path(run("losetup", "--find", "--show", "--direct-io=on", backing))

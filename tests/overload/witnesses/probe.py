@@ -40,6 +40,9 @@ class Probe:
         ends = itertools.chain(self._times("ended", kind, broker), [monotonic()])
         return (end - max(start, since) for start, end in zip(starts, ends, strict=False) if end > since)
 
+    def slowest(self, since: float) -> float:
+        return max(it for kind in KINDS for broker in self._brokers for it in self._durations(kind, broker, since))
+
     def judge(self, since: float, without: int | None = None) -> None:
         """`without` is a broker that the scenario has taken out of service."""
         assert self._process.poll() is None, "the probe has ended"

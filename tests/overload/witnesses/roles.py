@@ -16,7 +16,10 @@ class Roles:
             raise Aborted("no broker answers Metadata")
         return sum(partition.epoch for topic in topics for partition in topic.values())
 
+    def new_leader_epochs(self) -> int:
+        return self._sum_of_leader_epochs() - self._epochs
+
     def judge(self) -> None:
         term = self._nodes.term()
         self._nodes.lab.at_most("new terms of the controllers", term - self._term if term else None, 0)
-        self._nodes.lab.at_most("new leader epochs", self._sum_of_leader_epochs() - self._epochs, 0)
+        self._nodes.lab.at_most("new leader epochs", self.new_leader_epochs(), 0)

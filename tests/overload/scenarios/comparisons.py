@@ -1,0 +1,98 @@
+"""Measurements for docs/reference/figures.md, which run with Klamm or with Apache Kafka. They judge only what both promise."""
+
+from pathlib import Path
+from time import monotonic
+
+from confluent_kafka import KafkaError, Message, Producer
+
+from lab import MB, Lab
+from loads.backfill import VALUE, Backfill, Replay
+from nodes import Nodes
+from records import read_topic
+from witnesses.bystanders import Bystanders
+from witnesses.roles import Roles
+
+MEMORY_BYTES = 1024 * MB
+PARTITIONS = 6
+# By default, the kernel writes a page back after about 30 s. These cuts meet different phases of that cycle.
+SECONDS_BEFORE_CUTS = (40, 50, 60)
+
+
+def outrun(lab: Lab, system: type[Nodes]) -> None:
+    """Producers offer four times the 10 MB/s of the disks, for three minutes."""
+    rate = 10 * MB
+    nodes = system(lab, memory_bytes=MEMORY_BYTES)
+    disks = nodes.add_disks().values()
+    nodes.start()
+    nodes.create_topic("backfill", PARTITIONS)
+    bystanders, roles = Bystanders(nodes), Roles(nodes)
+    for disk in disks:
+        disk.limit(rate)
+
+    began = monotonic()
+    backfill = Backfill(nodes, "backfill", rate=4 * rate, queue_bytes=rate)
+    # The page cache absorbs the beginning, which would flatter the goodput.
+    nodes.run_for(10 if lab.short else 60)
+    lab.note(f"goodput: {nodes.rate_of(backfill.acknowledged_bytes, 10 if lab.short else 120) / MB:.1f} MB/s")
+    backfill.stop()
+    lab.note(f"longest wait of another producer: {max(ledger.longest_wait(began) for ledger in bystanders.ledgers):.2f} s")
+    lab.note(f"slowest Metadata request or group heartbeat: {bystanders.probe.slowest(began):.2f} s")
+    lab.note(f"new leader epochs: {roles.new_leader_epochs()}")
+    lab.note(f"highest private memory of a node: {nodes.peak_bytes / MB:.0f} MB")
+    for disk in disks:
+        disk.release()
+    bystanders.judge_ledgers()
+    Replay(backfill).judge()
+
+
+def power_cut(lab: Lab, system: type[Nodes]) -> None:
+    """All nodes lose power three times, while a topic with the defaults and one with flush.messages=1 each take 1 MB/s."""
+    nodes = system(lab, memory_bytes=MEMORY_BYTES)
+    disks = nodes.add_disks().values()
+    nodes.start()
+    # Kafka's loss depends on it.
+    lab.note(f"this kernel writes pages back after {int(Path('/proc/sys/vm/dirty_expire_centisecs').read_text()) // 100} s")
+    for number, seconds in enumerate((5,) if lab.short else SECONDS_BEFORE_CUTS, 1):
+        nodes.create_topic(f"default-{number}", PARTITIONS)
+        nodes.create_topic(f"synced-{number}", PARTITIONS, "flush.messages=1")
+        default, synced = Backfill(nodes, f"default-{number}", rate=MB), Backfill(nodes, f"synced-{number}", rate=MB)
+        lab.wait_for("the first records", default.acknowledged_bytes)
+        lab.wait_for("the first synced records", synced.acknowledged_bytes)
+        nodes.run_for(seconds)
+
+        for node in nodes.all:
+            node.process.kill()
+        for node in nodes.all:
+            node.process.wait()
+        for disk in disks:
+            disk.cut_power()
+        default.abandon()
+        synced.abandon()
+        for disk in disks:
+            disk.mount()
+        began = monotonic()
+        nodes.start()
+        _write_to_all(nodes, [default.topic, synced.topic])
+        lab.note(f"cut {number}, all partitions take writes {monotonic() - began:.1f} s after the start")
+        lab.note(f"cut {number}, lost with the defaults: the records of {_lost(default) * len(VALUE) / MB:.1f} s")
+        lab.at_most(f"cut {number}, lost of {len(synced.acknowledged)} records with flush.messages=1", _lost(synced), 0)
+
+
+def _write_to_all(nodes: Nodes, topics: list[str]) -> None:
+    """Afterwards the high watermarks are at the end, so a consumer sees all records that have survived."""
+    errors: list[KafkaError | None] = []
+
+    def delivered(error: KafkaError | None, _: Message) -> None:
+        errors.append(error)
+
+    producer = Producer({"bootstrap.servers": nodes.bootstrap, "log_level": 0})
+    for topic in topics:
+        for partition in range(PARTITIONS):
+            producer.produce(topic, key="-1", partition=partition, on_delivery=delivered)
+    nodes.lab.wait_for("a write to each partition", lambda: not producer.flush(0.1), 240, every=0)
+    assert not any(errors), errors
+
+
+def _lost(backfill: Backfill) -> int:
+    read = read_topic(backfill.cluster.bootstrap, "audit", backfill.topic, PARTITIONS)
+    return len({record.number for record in backfill.acknowledged} - {record.number for record in read})
