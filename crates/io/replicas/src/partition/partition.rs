@@ -83,6 +83,8 @@ pub struct Partition {
     pub(super) writer: Mutex<()>,
     /// The number of threads that have waited long for `writer` (WRITER-4).
     pub(super) long_waits: AtomicUsize,
+    /// The number of `AppendFence`s.
+    pub(super) append_fences: AtomicUsize,
     /// Set when the replica is dropped after a disk failure. Threads then stop waiting for `writer` (WRITER-2).
     pub(super) given_up: AtomicBool,
     /// Set when the replica is removed. Its directory is then renamed, and the old paths may belong to a new topic.
@@ -270,6 +272,7 @@ impl Partition {
             settings: ArcSwap::new(settings),
             writer: Mutex::new(()),
             long_waits: AtomicUsize::new(0),
+            append_fences: AtomicUsize::new(0),
             given_up: AtomicBool::new(false),
             behind: AtomicBool::new(false),
             turn: AtomicU64::new(0),

@@ -1,6 +1,8 @@
 //! Removes records from a follower's log at the leader's request: its end, or all of it. `lost_records` keeps
 //! committed records that the leader lacks.
 
+use std::sync::atomic::Ordering;
+
 use metadata::Mirroring;
 use partition::truncation_target;
 use rpc::proto::{FollowRestart, FollowTruncate};
@@ -19,7 +21,24 @@ pub(crate) struct Cut {
     pub(crate) repeats: bool,
 }
 
+/// The log refuses appends while this exists. A stream holds it from before a truncation until after its checkpoint
+/// (TRUNC-2), because the replica may become the leader, or follow on another stream, in between.
+#[derive(Debug)]
+#[must_use]
+pub(crate) struct AppendFence<'a>(&'a Partition);
+
+impl Drop for AppendFence<'_> {
+    fn drop(&mut self) {
+        self.0.append_fences.fetch_sub(1, Ordering::AcqRel);
+    }
+}
+
 impl Partition {
+    pub(crate) fn fence_appends(&self) -> AppendFence<'_> {
+        self.append_fences.fetch_add(1, Ordering::AcqRel);
+        AppendFence(self)
+    }
+
     /// Truncates this log toward the point where it diverges from the leader's log. That may take several rounds
     /// (KIP-279).
     ///

@@ -45,7 +45,7 @@ const SLOW: Duration = Duration::from_millis(5);
 /// Why an append's bytes weren't written.
 #[derive(Debug)]
 pub(super) enum NotWritten {
-    /// The directory is full. The log is unchanged.
+    /// The directory is full, or a truncation awaits its checkpoint. The log is unchanged.
     Full,
     /// The disk failed, or the batches don't start at the log end offset.
     Failed(LogError),
@@ -216,7 +216,8 @@ impl Partition {
         has_role: impl FnOnce(&State) -> bool,
     ) -> Result<Written<StateGuard<'a>>, NotWritten> {
         // A full directory accepts no records, so that its remaining space is left for checkpoint files.
-        if state.health.is_full() {
+        // Like that, a fence is temporary, and every writer tries again.
+        if state.health.is_full() || self.append_fences.load(Ordering::Acquire) > 0 {
             return Err(NotWritten::Full);
         }
         let pending = match state.log.begin_append(batches, now) {

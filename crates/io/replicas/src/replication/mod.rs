@@ -13,6 +13,7 @@
 //!   increasing number, its *turn*, and only the newest turn is valid.
 //! - Partitions whose producers wait for the follower don't queue behind those that catch up (REPL-6, in
 //!   `leader_side/follower_stream`).
+//! - The truncations after a change of leaders share their wait for the disk (REPL-7, in `follower_side/truncations`).
 
 mod follower_side;
 mod leader_side;

@@ -16,6 +16,7 @@ use rpc::proto::{Ack, AckBatch, FollowPartition, FollowerToLeader, Lane, LeaderT
 use tokio::time::{Instant, sleep_until};
 use types::{FollowId, TopicIdPartition};
 
+use self::truncations::Truncations;
 use super::commands::{Commands, LaneCommand};
 use super::cut_watch::Step;
 use super::replica_fetchers::FetcherShared;
@@ -31,6 +32,11 @@ mod pair;
 #[cfg(test)]
 #[path = "lane_tests.rs"]
 mod tests;
+#[path = "truncations.rs"]
+mod truncations;
+#[cfg(test)]
+#[path = "truncations_tests.rs"]
+mod truncations_tests;
 
 /// Pause before a broken stream is opened again. It is short, because a restarting broker is back within milliseconds.
 const REOPEN_PAUSE: Duration = Duration::from_millis(50);
@@ -60,6 +66,7 @@ pub(super) struct LaneTask {
     followed: HashMap<TopicIdPartition, Followed>,
     by_follow: HashMap<FollowId, TopicIdPartition>,
     retries: BTreeSet<(Instant, TopicIdPartition)>,
+    truncations: Truncations,
     acks: Arc<AckQueue>,
     /// The numbers of the liveness probes sent on this stream that the leader hasn't answered yet (see
     /// `metadata/peers`).
@@ -81,6 +88,7 @@ impl LaneTask {
             followed: HashMap::new(),
             by_follow: HashMap::new(),
             retries: BTreeSet::new(),
+            truncations: Truncations::default(),
             acks: Arc::new(AckQueue::default()),
             questions: VecDeque::new(),
             loss_noted: None,
@@ -127,6 +135,7 @@ impl LaneTask {
                 followed.follow_id = None;
             }
             self.retries.clear();
+            self.truncations = Truncations::default();
             let until = Instant::now() + pause;
             pause = (pause * 2).min(REOPEN_PAUSE_MAX);
             loop {
@@ -217,6 +226,7 @@ impl LaneTask {
                     self.questions.push_back(0);
                     send(&tx, ToLeader::Probe(Probe {})).await?;
                 }
+                () = self.truncations.due() => self.truncate(&tx).await?,
                 () = acks.marked() => self.send_acks(&tx).await?,
                 command = commands.recv() => {
                     let Some(command) = command else { return Ok(()) };

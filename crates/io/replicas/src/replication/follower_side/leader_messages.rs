@@ -13,10 +13,11 @@ use rpc::proto::{Lane, LeaderToFollower, Push};
 use types::{ErrorCode, FollowId, TopicIdPartition};
 
 use super::super::to_leader::{Closed, ToLeaderTx, unfollow};
+use super::truncations::Truncation;
 use super::{FULL_PAUSE, LaneTask};
 use crate::blocking::yield_after;
 use crate::internal_topics::is_internal;
-use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback, handed_over};
+use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback};
 use crate::write_gate::Appender;
 
 /// Each partition that already pauses on a stream adds this to the minimum pause of the next one, up to the limit below.
@@ -61,20 +62,12 @@ impl LaneTask {
                 }
             }
             Some(FromLeader::Truncate(answer)) => {
-                let Some(partition) = self.partition_of(FollowId(answer.follow_id)) else {
-                    return Ok(());
-                };
-                self.fetcher.sync_backlog(&partition).await;
-                let cut = handed_over(|| partition.on_truncate(&answer));
-                self.follow_again(&partition, cut, tx).await
+                self.truncations.push(Truncation::End(answer));
+                Ok(())
             }
             Some(FromLeader::Restart(answer)) => {
-                let Some(partition) = self.partition_of(FollowId(answer.follow_id)) else {
-                    return Ok(());
-                };
-                self.fetcher.sync_backlog(&partition).await;
-                let cut = handed_over(|| partition.on_restart(&answer));
-                self.follow_again(&partition, cut, tx).await
+                self.truncations.push(Truncation::Whole(answer));
+                Ok(())
             }
             Some(FromLeader::Refused(refused)) => {
                 let Some(id) = self.by_follow.get(&FollowId(refused.follow_id)).copied() else {
@@ -122,7 +115,7 @@ impl LaneTask {
     }
 
     /// Asks the leader for the partition's records again after a truncation. `done` is the truncation's result.
-    async fn follow_again(
+    pub(super) async fn follow_again(
         &mut self,
         partition: &Arc<Partition>,
         done: Result<Cut, PushError>,
@@ -131,7 +124,6 @@ impl LaneTask {
         let id = partition.id();
         match done {
             Ok(cut) => {
-                self.checkpoint_after(partition, cut).await;
                 if cut.repeats {
                     let reason = format!(
                         "the leader, broker {}, asks for one truncation after another",
@@ -159,14 +151,6 @@ impl LaneTask {
                 Ok(())
             }
             Err(error) => self.on_failure(id, "can't be truncated", &error, tx).await,
-        }
-    }
-
-    /// Checkpoints a lowered recovery point before the next append. Otherwise a recovery after a crash would treat the
-    /// new, unsynced records as synced.
-    async fn checkpoint_after(&self, partition: &Partition, cut: Cut) {
-        if cut.must_checkpoint {
-            self.fetcher.write_checkpoints(partition.directory()).await;
         }
     }
 
@@ -199,8 +183,12 @@ impl LaneTask {
             Err(PushError::InsideBatch(base_offset)) => base_offset,
             written => return written,
         };
+        let fence = partition.fence_appends();
         let cut = partition.start_at_batch(follow_id, base_offset)?;
-        self.checkpoint_after(partition, cut).await;
+        if cut.must_checkpoint {
+            self.fetcher.write_checkpoints(partition.directory()).await;
+        }
+        drop(fence);
         // The records below the old log end offset stay deleted.
         let whole = Push {
             base_offset: base_offset.0,
@@ -241,7 +229,12 @@ impl LaneTask {
     }
 
     /// Pauses the partition after a failure. The partition logs the reason if the failures last.
-    async fn back_off(&mut self, id: TopicIdPartition, reason: String, tx: &ToLeaderTx) -> Result<(), Closed> {
+    pub(super) async fn back_off(
+        &mut self,
+        id: TopicIdPartition,
+        reason: String,
+        tx: &ToLeaderTx,
+    ) -> Result<(), Closed> {
         let Some(followed) = self.followed.get(&id) else {
             return Ok(());
         };

@@ -48,6 +48,17 @@ impl FetcherShared {
         pool.run(move || drop(replicas.write_checkpoints(directory))).await;
     }
 
+    /// Runs work on the pool of a log directory. Returns `None` if the directory goes offline, or the broker stops.
+    pub(super) async fn on_disk<T: Send + 'static>(
+        &self,
+        directory: usize,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let replicas = self.replicas.get()?.upgrade()?;
+        let running = replicas.pool_of(directory).run(work);
+        replicas.unless_offline(directory, running).await
+    }
+
     /// Syncs a log before its truncation, if the disk is behind. The truncation's own sync holds the partition's lock.
     pub(super) async fn sync_backlog(&self, partition: &Arc<Partition>) {
         let health = partition.health();
