@@ -178,14 +178,14 @@ impl<'a> Surplus<'a> {
     }
 
     /// Keeps a group's offsets unless the record before one of them is on a disk of the source. An offset at the start of
-    /// its log has no such record, and may go with the others or alone.
+    /// its log has no such record. It may go with the others, or alone if the log's start is on a disk.
     async fn demand_old_record(&mut self, source: &Source, leaders: &BTreeMap<TopicPartition, SourceLeader>) {
         let extents = source.extents(leaders).await;
         let (mut proven, mut doubted, mut unanswered) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for held in &self.offsets {
             let groups = match extents.get(&held.partition) {
                 None => &mut unanswered,
-                Some(extent) if held.offset <= extent.start => continue,
+                Some(extent) if held.offset <= extent.start && extent.local_start <= extent.start => continue,
                 Some(extent) if extent.local_start < held.offset && held.offset <= extent.end => &mut proven,
                 Some(_) => &mut doubted,
             };

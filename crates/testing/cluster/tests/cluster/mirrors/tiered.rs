@@ -71,6 +71,7 @@ fn a_standby_keeps_the_offsets_of_a_blank_source_whose_records_are_all_tiered() 
     old.run("topic create orders --partitions 1 --config retention.ms=-1");
     old.write(ORDERS, "a b");
     old.commit("billing", ORDERS, 1);
+    old.commit("unread", ORDERS, 0);
     tier_up_to(&old, 2);
     old.run("config alter topic orders -c local.retention.ms=-2");
     new.run(&create("old", &old.0.bootstrap()));
@@ -90,8 +91,11 @@ fn a_standby_keeps_the_offsets_of_a_blank_source_whose_records_are_all_tiered() 
     old.run("group delete deleted");
     new.catch_up();
     assert_eq!(
-        ["billing", "deleted"].map(|group| has_offset(&new, group)),
-        [true, false]
+        ["billing", "unread", "deleted"].map(|group| has_offset(&new, group)),
+        [true, true, false]
     );
-    new.says("mirror check old", "group billing: it has an offset in orders-0 here");
+    new.says(
+        "mirror check old",
+        "(billing, unread): it has an offset in orders-0 here",
+    );
 }
