@@ -25,7 +25,7 @@ impl KafkaError for AppendError {
             Self::NoDuplicate => ErrorCode::InvalidRecord,
             Self::Mirrored => ErrorCode::PolicyViolation,
             Self::MirrorStopping => ErrorCode::NotEnoughReplicas,
-            Self::DiskFull(_) => ErrorCode::KafkaStorageError,
+            Self::DiskFull(_) | Self::AwaitsCheckpoint => ErrorCode::KafkaStorageError,
             Self::Log(error) => error.code(),
         }
     }

@@ -118,6 +118,6 @@ fn code_of(error: &AppendError) -> ErrorCode {
         AppendError::Invalid(_) | AppendError::Mirrored | AppendError::MirrorStopping | AppendError::NoDuplicate => {
             ErrorCode::UnknownServerError
         }
-        AppendError::DiskFull(_) | AppendError::Log(_) => ErrorCode::KafkaStorageError,
+        AppendError::DiskFull(_) | AppendError::AwaitsCheckpoint | AppendError::Log(_) => ErrorCode::KafkaStorageError,
     }
 }

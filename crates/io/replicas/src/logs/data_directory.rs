@@ -275,6 +275,7 @@ pub(super) fn load(
             topic: place.partition.topic.clone(),
             high_watermark,
             directory: 0,
+            is_lowered: false,
         };
         loaded.logs.insert(id, found);
     }

@@ -48,6 +48,8 @@ pub struct FoundLog {
     pub high_watermark: Offset,
     /// Index of the data directory.
     pub directory: usize,
+    /// The log is shorter than the recovery point that the checkpoint file still has (TRUNC-2).
+    pub is_lowered: bool,
 }
 
 /// The logs that were found at startup.

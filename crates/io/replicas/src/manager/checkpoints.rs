@@ -1,5 +1,6 @@
 //! Writes the checkpoint files of a data directory.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -29,6 +30,8 @@ struct Listed {
     offsets: LogOffsets,
     /// `None` if no replica uses the log yet.
     replica: Option<Arc<Partition>>,
+    /// The truncation that waits for this checkpoint. It is read before `offsets`.
+    lowering: Option<u64>,
 }
 
 impl Listed {
@@ -46,6 +49,21 @@ impl ReplicaManager {
     /// A checkpoint file can't be written.
     pub fn write_checkpoints(&self, directory: usize) -> Result<(), LogManagerError> {
         self.write_checkpoints_with(directory, None, &Checkpoint::ALL)
+    }
+
+    /// Writes the checkpoints that these replicas need before their next append (TRUNC-2). If that fails, the directory goes
+    /// offline, or refuses records until the checkpoints are written.
+    pub async fn checkpoint_truncations(self: &Arc<Self>, partitions: &[Arc<Partition>]) {
+        let waiting = partitions
+            .iter()
+            .filter(|partition| partition.pending_lowering(partition.directory()).is_some());
+        for directory in BTreeSet::from_iter(waiting.map(|partition| partition.directory())) {
+            let job = Arc::clone(self);
+            let write = self
+                .pool_of(directory)
+                .run(move || drop(job.write_checkpoints(directory)));
+            self.unless_offline(directory, write).await;
+        }
     }
 
     /// Rewrites a directory's checkpoint files if they may still list replicas that this broker has removed. Blocks on
@@ -77,8 +95,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Writes the checkpoint files in `which`. They also get entries for `coming`, a future replica (KIP-113) that is
-    /// synced to disk and about to replace the current log.
+    /// Writes the checkpoint files in `which`, or all if a truncation waits for them (TRUNC-2). They also get entries for
+    /// `coming`, a future replica (KIP-113) that is synced to disk and about to replace the current log.
     ///
     /// # Errors
     /// A checkpoint file can't be written.
@@ -90,6 +108,8 @@ impl ReplicaManager {
     ) -> Result<(), LogManagerError> {
         let mut last_cleaned = self.checkpoints.get(directory).map(Mutex::lock);
         let mut logs = self.listed_logs(directory);
+        let is_lowered = logs.iter().any(|log| log.lowering.is_some());
+        let which = if is_lowered { &Checkpoint::ALL } else { which };
         if let Some(partition) = coming {
             let mut offsets = partition.log_offsets();
             offsets.recovery_point = partition.status().log_end_offset;
@@ -97,6 +117,7 @@ impl ReplicaManager {
                 name: name_of(partition.id(), partition.topic().clone()),
                 offsets,
                 replica: None,
+                lowering: None,
             });
             // If the move fails, the next periodic checkpoint drops these entries.
             self.shared.activity.outdate(directory, which);
@@ -120,6 +141,11 @@ impl ReplicaManager {
                 if let Some(replica) = &log.replica {
                     replica.on_checkpointed(checkpoint, &log.offsets);
                 }
+            }
+        }
+        for log in logs {
+            if let (Some(replica), Some(lowering)) = (log.replica, log.lowering) {
+                replica.on_lowering_checkpointed(lowering);
             }
         }
         Ok(())
@@ -152,12 +178,14 @@ impl ReplicaManager {
                 name: name_of(*id, found.topic.clone()),
                 offsets: LogOffsets::of(&found.log, found.high_watermark),
                 replica: None,
+                lowering: None,
             });
         }
         let partitions = self.partitions_in(directory);
         drop(handover);
         logs.extend(partitions.into_iter().map(|partition| Listed {
             name: name_of(partition.id(), partition.topic().clone()),
+            lowering: partition.pending_lowering(directory),
             offsets: partition.log_offsets(),
             replica: Some(partition),
         }));

@@ -197,11 +197,12 @@ impl ReplicaManager {
                     }
                     _ => {
                         // An undeleted, rescued or unopened log has a high watermark, and derives its transactions from it.
-                        let high_watermark = logs.offsets_of_unopened(directory, id).high_watermark;
+                        let checkpointed = logs.offsets_of_unopened(directory, id);
                         let made = logs.create(directory, &name, id, config, now).map(|log| FoundLog {
+                            is_lowered: log.recovery_point() < checkpointed.recovery_point,
                             log: Box::new(log),
                             topic: name.topic.clone(),
-                            high_watermark,
+                            high_watermark: checkpointed.high_watermark,
                             directory,
                         });
                         (id, made.map_err(Arc::new))
@@ -293,8 +294,8 @@ impl ReplicaManager {
     ) -> Option<Arc<Partition>> {
         let _handover = self.handover.lock();
         let found = self.found.lock().remove(&id);
-        let (mut log, directory, high_watermark) = match (found, made.remove(&id)) {
-            (Some(found), _) | (None, Some(Ok(found))) => (found.log, found.directory, found.high_watermark),
+        let found = match (found, made.remove(&id)) {
+            (Some(found), _) | (None, Some(Ok(found))) => found,
             (None, Some(Err(error))) if error.is_passing() && !error.is_full() => {
                 self.shared.warn_of_limit(&*error);
                 self.postpone_replica(id);
@@ -323,6 +324,7 @@ impl ReplicaManager {
                 return None;
             }
         };
+        let (mut log, directory) = (found.log, found.directory);
         log.set_config(Arc::clone(&settings.log));
         let partition = Partition::new(
             id,
@@ -334,8 +336,13 @@ impl ReplicaManager {
                 health: Arc::clone(self.logs.health(directory)),
             },
             settings,
-            high_watermark,
+            found.high_watermark,
         );
+        if found.is_lowered {
+            partition.note_lowering();
+            // The checkpoint lists the replica, because it waits for `handover`.
+            self.shared.checkpoint_log_starts(directory);
+        }
         self.hosted.write().insert(id, Arc::clone(&partition));
         self.shared.activity.outdate(directory, &storage::Checkpoint::ALL);
         if partition.needs_healing() {

@@ -72,6 +72,9 @@ pub enum AppendError {
     /// The log directory is full. The same batch may be accepted later.
     #[error("the log directory {} is full. Writes resume automatically after you free some space", .0.display())]
     DiskFull(PathBuf),
+    /// The same batch is accepted after the next checkpoint (TRUNC-2).
+    #[error("the log was just truncated, and takes writes as soon as that is checkpointed")]
+    AwaitsCheckpoint,
     /// The disk failed.
     #[error(transparent)]
     Log(LogError),
@@ -207,6 +210,10 @@ impl Partition {
             NotWritten::Full => {
                 self.expect_retry();
                 AppendError::DiskFull(self.health.load().path().to_owned())
+            }
+            NotWritten::AwaitsCheckpoint => {
+                self.expect_retry();
+                AppendError::AwaitsCheckpoint
             }
             NotWritten::Failed(error) => {
                 self.report_fault(&error);

@@ -87,6 +87,9 @@ pub enum PushError {
     /// The directory is full. The replica resumes replication when there is space.
     #[error("the log directory is full")]
     DiskFull,
+    /// The records are accepted after the next checkpoint (TRUNC-2).
+    #[error("its truncation isn't checkpointed yet")]
+    AwaitsCheckpoint,
     /// The disk failed.
     #[error(transparent)]
     Log(#[from] LogError),
@@ -103,6 +106,7 @@ impl From<NotWritten> for PushError {
     fn from(error: NotWritten) -> Self {
         match error {
             NotWritten::Full => Self::DiskFull,
+            NotWritten::AwaitsCheckpoint => Self::AwaitsCheckpoint,
             // Nothing was written, because the log checks the order of the batches before it writes the first one
             // (FOL-4).
             NotWritten::Failed(LogError::OutOfOrder {

@@ -30,6 +30,7 @@ use super::producer_memory::ProducerMemory;
 use super::progress::FollowProgress;
 use super::stall::StallMark;
 use super::tiered::TierState;
+use super::truncation::Lowerings;
 use super::wakes::{Waiter, Wakes};
 use super::writer::{WAIT_IN_PLACE, handed_over};
 use crate::broker_shared::BrokerShared;
@@ -83,8 +84,6 @@ pub struct Partition {
     pub(super) writer: Mutex<()>,
     /// The number of threads that have waited long for `writer` (WRITER-4).
     pub(super) long_waits: AtomicUsize,
-    /// The number of `AppendFence`s.
-    pub(super) append_fences: AtomicUsize,
     /// Set when the replica is dropped after a disk failure. Threads then stop waiting for `writer` (WRITER-2).
     pub(super) given_up: AtomicBool,
     /// Set when the replica is removed. Its directory is then renamed, and the old paths may belong to a new topic.
@@ -145,6 +144,7 @@ pub(super) struct State {
     pub(super) retention: RetentionPoints,
     /// The log start offset in the checkpoint file.
     pub(super) checkpointed_log_start: Offset,
+    pub(super) lowerings: Lowerings,
     /// On a follower: whether replication advances.
     pub(super) progress: FollowProgress,
     /// On a follower: whether a task is setting records aside that the leader lacks (KEPT-1).
@@ -236,6 +236,7 @@ impl Partition {
             role: Role::Follower(FollowerState::new(LeaderEpoch::NONE, None, high_watermark)),
             retention: RetentionPoints::default(),
             checkpointed_log_start: log.log_start_offset(),
+            lowerings: Lowerings::default(),
             progress: FollowProgress::default(),
             is_keeping: false,
             unclean_epoch: LeaderEpoch::NONE,
@@ -272,7 +273,6 @@ impl Partition {
             settings: ArcSwap::new(settings),
             writer: Mutex::new(()),
             long_waits: AtomicUsize::new(0),
-            append_fences: AtomicUsize::new(0),
             given_up: AtomicBool::new(false),
             behind: AtomicBool::new(false),
             turn: AtomicU64::new(0),

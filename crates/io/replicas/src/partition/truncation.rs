@@ -1,7 +1,9 @@
 //! Removes records from a follower's log at the leader's request: its end, or all of it. `lost_records` keeps
 //! committed records that the leader lacks.
-
-use std::sync::atomic::Ordering;
+//!
+//! TRUNC-2: a truncation may lower the recovery point or the log start offset. After a crash, the old recovery point would
+//! pass new, unsynced records as synced, and the old log start offset would delete them. So the log refuses appends until a
+//! checkpoint has listed it after that truncation, whoever has truncated it and whatever role it has by then.
 
 use metadata::Mirroring;
 use partition::truncation_target;
@@ -15,28 +17,41 @@ use super::partition::{LogEpochs, Partition, Role, State};
 /// What the replication stream must do after a truncation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Cut {
-    /// The recovery point or the log start offset moved back. They must be checkpointed before the next append.
-    pub(crate) must_checkpoint: bool,
     /// The leader has asked for so many truncations in a row that the follower must pause (PROGRESS-1).
     pub(crate) repeats: bool,
 }
 
-/// The log refuses appends while this exists. A stream holds it from before a truncation until after its checkpoint
-/// (TRUNC-2), because the replica may become the leader, or follow on another stream, in between.
-#[derive(Debug)]
-#[must_use]
-pub(crate) struct AppendFence<'a>(&'a Partition);
+/// Counts the truncations that have lowered a checkpointed offset. A flag wouldn't do: a checkpoint that is being written
+/// may have listed the log before the latest one.
+#[derive(Debug, Default)]
+pub(super) struct Lowerings {
+    count: u64,
+    checkpointed: u64,
+}
 
-impl Drop for AppendFence<'_> {
-    fn drop(&mut self) {
-        self.0.append_fences.fetch_sub(1, Ordering::AcqRel);
+impl Lowerings {
+    /// The number of the latest one, unless it is checkpointed.
+    pub(super) fn pending(&self) -> Option<u64> {
+        (self.checkpointed < self.count).then_some(self.count)
     }
 }
 
 impl Partition {
-    pub(crate) fn fence_appends(&self) -> AppendFence<'_> {
-        self.append_fences.fetch_add(1, Ordering::AcqRel);
-        AppendFence(self)
+    /// Notes that the log was opened below its checkpointed recovery point, which counts as a truncation.
+    pub(crate) fn note_lowering(&self) {
+        self.lock().lowerings.count += 1;
+    }
+
+    /// The number of the truncation that waits for a checkpoint of `directory` (TRUNC-2). The replica may have left it.
+    pub(crate) fn pending_lowering(&self, directory: usize) -> Option<u64> {
+        let state = self.lock();
+        state.lowerings.pending().filter(|_| self.directory() == directory)
+    }
+
+    /// Notes that all checkpoint files have offsets from after the truncation with this number.
+    pub(crate) fn on_lowering_checkpointed(&self, number: u64) {
+        let lowerings = &mut self.lock().lowerings;
+        lowerings.checkpointed = lowerings.checkpointed.max(number);
     }
 
     /// Truncates this log toward the point where it diverges from the leader's log. That may take several rounds
@@ -137,11 +152,12 @@ impl Partition {
         // would lag.
         self.request_flush(state.sync_due());
         self.checkpoint_log_start(state);
-        // After a kill, a higher log start offset in the checkpoint would delete the records that are appended next.
-        let start_lowered = state.log.log_start_offset() < state.checkpointed_log_start;
+        // `offsets` is from before the truncation. A checkpoint that is still being written may have that log start offset.
+        if truncated.recovery_point_lowered || state.log.log_start_offset() < state.offsets.log_start {
+            state.lowerings.count += 1;
+        }
         state.checkpointed_log_start = state.durable_log_start();
         Cut {
-            must_checkpoint: truncated.recovery_point_lowered || start_lowered,
             repeats: !state.progress.on_truncation(),
         }
     }
@@ -159,3 +175,7 @@ impl State {
         }
     }
 }
+
+#[cfg(test)]
+#[path = "truncation_tests.rs"]
+mod tests;

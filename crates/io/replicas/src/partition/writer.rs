@@ -45,8 +45,10 @@ const SLOW: Duration = Duration::from_millis(5);
 /// Why an append's bytes weren't written.
 #[derive(Debug)]
 pub(super) enum NotWritten {
-    /// The directory is full, or a truncation awaits its checkpoint. The log is unchanged.
+    /// The directory is full. The log is unchanged.
     Full,
+    /// A truncation isn't checkpointed yet (TRUNC-2). The log is unchanged.
+    AwaitsCheckpoint,
     /// The disk failed, or the batches don't start at the log end offset.
     Failed(LogError),
 }
@@ -216,9 +218,13 @@ impl Partition {
         has_role: impl FnOnce(&State) -> bool,
     ) -> Result<Written<StateGuard<'a>>, NotWritten> {
         // A full directory accepts no records, so that its remaining space is left for checkpoint files.
-        // Like that, a fence is temporary, and every writer tries again.
-        if state.health.is_full() || self.append_fences.load(Ordering::Acquire) > 0 {
+        if state.health.is_full() {
             return Err(NotWritten::Full);
+        }
+        if state.lowerings.pending().is_some() {
+            // Whoever has truncated the log normally writes the checkpoint, but may have been cancelled.
+            self.shared.checkpoint_log_starts(self.directory());
+            return Err(NotWritten::AwaitsCheckpoint);
         }
         let pending = match state.log.begin_append(batches, now) {
             Ok(BegunAppend::Done) => return Ok(Written::Done(state)),

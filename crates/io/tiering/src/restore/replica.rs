@@ -1,5 +1,6 @@
 //! Writes one partition's records of a restore point into its replica.
 
+use std::slice;
 use std::sync::Arc;
 
 use ::tier::proto::{Aborted, Block, Piece, Point, PointPartition};
@@ -9,7 +10,7 @@ use futures::{StreamExt, stream};
 use metadata::proto::{Finding, FindingKind, TierMark};
 use parking_lot::Mutex;
 use records::{Tail, batches};
-use replicas::{Partition, PushError};
+use replicas::{Partition, PushError, ReplicaManager};
 use types::{LeaderEpoch, Offset};
 
 use super::losses::Losses;
@@ -112,6 +113,9 @@ impl RestoredReplica {
         // A restart costs several syncs, and a new log at offset 0 needs none.
         if start.max(self.partition.log_end().1) > Offset::ZERO {
             tier.with_log(&self.partition, restart).await?;
+            tier.replicas
+                .checkpoint_truncations(slice::from_ref(&self.partition))
+                .await;
         }
         let mut reached = start;
         for piece in &manifest.pieces {
@@ -217,10 +221,12 @@ impl RestoredReplica {
             (self.lowest_epoch(), self.local_start()),
             self.take_losses(),
         );
-        let work = move |partition: &Partition| match append_from(partition, epoch, start, &bytes, &mut losses) {
-            Err(error @ (PushError::Invalid(_) | PushError::Refused(_))) => Ok((losses, Some(error.to_string()))),
-            appended => appended.map(|()| (losses, None)),
-        };
+        let replicas = Arc::clone(&tier.replicas);
+        let work =
+            move |partition: &Partition| match append_from(&replicas, partition, epoch, start, &bytes, &mut losses) {
+                Err(error @ (PushError::Invalid(_) | PushError::Refused(_))) => Ok((losses, Some(error.to_string()))),
+                appended => appended.map(|()| (losses, None)),
+            };
         let (losses, refusal) = tier.with_log(&self.partition, work).await?;
         *self.losses.lock() = losses;
         refusal.map_or(Ok(()), |reason| {
@@ -299,6 +305,7 @@ impl RestoredReplica {
 
 /// Appends the batches that have offsets from `start` on. Blocks on the disk.
 fn append_from(
+    replicas: &ReplicaManager,
     partition: &Partition,
     epoch: LeaderEpoch,
     (lowest, start): (LeaderEpoch, Offset),
@@ -318,6 +325,8 @@ fn append_from(
         if batch.header.base_offset < start && partition.log_end().1 == start {
             // DeleteRecords has left the log start offset inside this batch.
             partition.restart_for_recovery(epoch, batch.header.base_offset, &[])?;
+            // If this fails, the log refuses the append.
+            drop(replicas.write_checkpoints(partition.directory()));
         }
         wanted.push(batch.bytes);
     }

@@ -2,6 +2,7 @@
 //!
 //! A partition that fails pauses, and the others on the stream continue (REPL-2, PROGRESS-1).
 
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -177,18 +178,14 @@ impl LaneTask {
         Ok(())
     }
 
-    async fn write(&self, partition: &Partition, push: &Push) -> Result<PushOutcome, PushError> {
+    async fn write(&self, partition: &Arc<Partition>, push: &Push) -> Result<PushOutcome, PushError> {
         let follow_id = FollowId(push.follow_id);
         let base_offset = match partition.on_push(follow_id, push) {
             Err(PushError::InsideBatch(base_offset)) => base_offset,
             written => return written,
         };
-        let fence = partition.fence_appends();
-        let cut = partition.start_at_batch(follow_id, base_offset)?;
-        if cut.must_checkpoint {
-            self.fetcher.write_checkpoints(partition.directory()).await;
-        }
-        drop(fence);
+        partition.start_at_batch(follow_id, base_offset)?;
+        self.fetcher.checkpoint_truncations(slice::from_ref(partition)).await;
         // The records below the old log end offset stay deleted.
         let whole = Push {
             base_offset: base_offset.0,

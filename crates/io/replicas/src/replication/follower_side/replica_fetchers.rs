@@ -38,14 +38,11 @@ pub(crate) struct FetcherShared {
 }
 
 impl FetcherShared {
-    /// Writes a directory's checkpoints. If that fails, the directory goes offline, or refuses records until the
-    /// checkpoints are written.
-    pub(crate) async fn write_checkpoints(&self, directory: usize) {
-        let Some(replicas) = self.replicas.get().and_then(Weak::upgrade) else {
-            return;
-        };
-        let pool = replicas.pool_of(directory).clone();
-        pool.run(move || drop(replicas.write_checkpoints(directory))).await;
+    /// Writes the checkpoints that these replicas need before their next append.
+    pub(super) async fn checkpoint_truncations(&self, partitions: &[Arc<Partition>]) {
+        if let Some(replicas) = self.replicas.get().and_then(Weak::upgrade) {
+            replicas.checkpoint_truncations(partitions).await;
+        }
     }
 
     /// Runs work on the pool of a log directory. Returns `None` if the directory goes offline, or the broker stops.

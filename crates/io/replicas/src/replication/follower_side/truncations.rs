@@ -7,7 +7,7 @@
 //! The first truncation starts at once. After a round, the stream gets as much time as the round took, and the next
 //! truncations gather. Waiting is safe: the leader sends such a replica nothing until it asks again.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,24 +92,12 @@ impl LaneTask {
         }
         let fetcher = Arc::clone(&self.fetcher);
         join_all(partitions.iter().map(|partition| fetcher.sync_backlog(partition))).await;
-        let fences = Vec::from_iter(partitions.iter().map(|partition| partition.fence_appends()));
         let jobs =
             partitions.iter().cloned().zip(round).map(|(partition, truncation)| {
                 fetcher.on_disk(partition.directory(), move || truncation.run(&partition))
             });
         let outcomes = join_all(jobs).await;
-
-        // Without the checkpoint, a recovery after a crash would treat the next, unsynced records as synced (TRUNC-2).
-        let mut directories = BTreeSet::new();
-        for (partition, outcome) in partitions.iter().zip(&outcomes) {
-            if matches!(outcome, Some(Ok(cut)) if cut.must_checkpoint) {
-                directories.insert(partition.directory());
-            }
-        }
-        for directory in directories {
-            fetcher.write_checkpoints(directory).await;
-        }
-        drop(fences);
+        fetcher.checkpoint_truncations(&partitions).await;
         self.truncations.paused_until = Some(Instant::now() + began.elapsed().min(PAUSE_MAX));
         for (partition, outcome) in partitions.iter().zip(outcomes) {
             if let Some(outcome) = outcome {
