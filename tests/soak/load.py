@@ -69,7 +69,9 @@ class Load:
         self.phase = LIGHT
         self.written_bytes = 0.0
         self.last_sample: dict[str, float] = {}
-        java = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData", "Soak", str(nodes.client_file("app"))]
+        # A long garbage collection looks like a stall of the cluster. Its log tells them apart.
+        memory = ["-Xms1g", "-Xmx1g", "-XX:+UseSerialGC", f"-Xlog:gc:file={lab.logs / 'java-gc.log'}:utctime"]
+        java = ["java", *memory, "-XX:-UsePerfData", "Soak", str(nodes.client_file("app"))]
         with (lab.logs / "java.log").open("ab") as log:
             pipe = subprocess.PIPE
             self._java = subprocess.Popen(java, stdin=pipe, stdout=pipe, stderr=log, text=True, bufsize=1, start_new_session=True)

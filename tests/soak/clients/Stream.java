@@ -171,8 +171,10 @@ final class Stream {
                     count += records.count();
                     meter.replayed.add((long) records.count() * shape.recordBytes);
                     var whole = records.partitions().stream().filter(it -> next[it.partition()] >= ends[it.partition()]).toList();
-                    whole.forEach(unread::remove);
-                    consumer.pause(whole);
+                    // A paused partition would keep its last fetch, and with it the whole answer. Hundreds of those fill the heap.
+                    if (unread.removeAll(whole)) {
+                        consumer.assign(unread);
+                    }
                 } catch (OffsetOutOfRangeException overtaken) {
                     overtaken.offsetOutOfRangePartitions().forEach(this::checkRetention);
                     overtaken.partitions().forEach(partition -> next[partition.partition()] = null);
