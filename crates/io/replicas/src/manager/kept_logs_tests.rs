@@ -203,6 +203,23 @@ async fn a_log_without_its_note_or_its_tail_says_so_and_still_goes_at_its_deadli
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_shortened_log_gets_its_lower_recovery_point_checkpointed_when_it_returns() {
+    let broker = Broker::serving().await;
+    let partition = broker.lone.replicas.partition(first_of("a")).unwrap();
+    assert_eq!(partition.flush().unwrap(), Offset(3));
+    broker.apply(&[entry().into()]).await;
+    broker.empty_file("00000000000000000000.log");
+    let broker = broker.restart(&[]).await;
+    assert!(broker.claim().await);
+    broker.apply(&creation("s")).await;
+    // The time is simulated, and too short for a periodic checkpoint.
+    tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+    let checkpoint = storage::read_file(&broker.disk, Path::new("/one/recovery-point-offset-checkpoint"));
+    let checkpoint = String::from_utf8(checkpoint.unwrap().unwrap()).unwrap();
+    assert_eq!(checkpoint.lines().last(), Some("a 0 1"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_broker_that_was_away_keeps_its_log_at_its_start() {
     let broker = Broker::serving().await;
     for (unclean_brokers, state) in [(vec![2], KeptLogState::Whole), (vec![1], KeptLogState::EndUnknown)] {
