@@ -1,7 +1,7 @@
 //! Removes records from a follower's log at the leader's request: its end, or all of it. `lost_records` keeps
 //! committed records that the leader lacks.
 //!
-//! TRUNC-2: a truncation may lower the recovery point or the log start offset. After a crash, the old recovery point would
+//! A truncation may lower the recovery point or the log start offset (TRUNC-2). After a crash, the old recovery point would
 //! pass new, unsynced records as synced, and the old log start offset would delete them. So the log refuses appends until a
 //! checkpoint has listed it after that truncation, whoever has truncated it and whatever role it has by then.
 
