@@ -40,6 +40,9 @@ class Disk:
         if self._folder.is_mount():
             run("umount", self._folder)
 
+    def write_back(self) -> None:
+        run("sync", "--file-system", self._folder)
+
     def cut_power(self) -> None:
         """Drops all that is only in the page cache. The node must have ended. `mount` brings the disk back."""
         run("xfs_io", "-x", "-c", "shutdown", self._folder)

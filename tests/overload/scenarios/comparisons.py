@@ -1,6 +1,5 @@
 """Measurements for docs/reference/figures.md, which run with Klamm or with Apache Kafka. They judge only what both promise."""
 
-from pathlib import Path
 from time import monotonic
 
 from confluent_kafka import KafkaError, Message, Producer
@@ -14,8 +13,9 @@ from witnesses.roles import Roles
 
 MEMORY_BYTES = 1024 * MB
 PARTITIONS = 6
-# By default, the kernel writes a page back after about 30 s. These cuts meet different phases of that cycle.
-SECONDS_BEFORE_CUTS = (40, 50, 60)
+# By default, Linux writes a page back after 30 s. Kafka relies on that, and some machines wait far longer, so the scenario does it itself.
+WRITEBACK_SECONDS = 30
+SECONDS_FROM_WRITEBACK_TO_CUTS = (10, 20, 30)
 
 
 def outrun(lab: Lab, system: type[Nodes]) -> None:
@@ -50,14 +50,15 @@ def power_cut(lab: Lab, system: type[Nodes]) -> None:
     nodes = system(lab, memory_bytes=MEMORY_BYTES)
     disks = nodes.add_disks().values()
     nodes.start()
-    # Kafka's loss depends on it.
-    lab.note(f"this kernel writes pages back after {int(Path('/proc/sys/vm/dirty_expire_centisecs').read_text()) // 100} s")
-    for number, seconds in enumerate((5,) if lab.short else SECONDS_BEFORE_CUTS, 1):
+    for number, seconds in enumerate((5,) if lab.short else SECONDS_FROM_WRITEBACK_TO_CUTS, 1):
         nodes.create_topic(f"default-{number}", PARTITIONS)
         nodes.create_topic(f"synced-{number}", PARTITIONS, "flush.messages=1")
         default, synced = Backfill(nodes, f"default-{number}", rate=MB), Backfill(nodes, f"synced-{number}", rate=MB)
         lab.wait_for("the first records", default.acknowledged_bytes)
         lab.wait_for("the first synced records", synced.acknowledged_bytes)
+        nodes.run_for(1 if lab.short else WRITEBACK_SECONDS)
+        for disk in disks:
+            disk.write_back()
         nodes.run_for(seconds)
 
         for node in nodes.all:
