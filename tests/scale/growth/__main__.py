@@ -46,7 +46,7 @@ CASES = {
     "members-share": Case(partial(members.assigned_by_broker, kind=members.ShareMember), 100),
     "members-streams": Case(partial(members.assigned_by_broker, kind=members.StreamsMember), 200),
     "topics": Case(topics.topics, 500),
-    "kept-topics": Case(topics.kept_topics, 300, is_in_kafka=False),
+    "kept-topics": Case(topics.kept_topics, 1_000, is_in_kafka=False),
     "acls": Case(security.acls, 5_000),
     "users": Case(security.users, 2_000),
     "connections": Case(services.connections, 1_000),
