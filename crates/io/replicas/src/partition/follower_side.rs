@@ -232,7 +232,13 @@ impl Partition {
             return state.finish_push(push, now);
         }
         follower.check_push(follow_id, Offset(push.base_offset), log_end)?;
-        let batches = state.checked_batches(&push.records, follower.leader_epoch)?;
+        let mut batches = state.checked_batches(&push.records, follower.leader_epoch)?;
+        if self.shared.rack_aware_reads {
+            // These batches stay cached, and their buffer has the records of other partitions (TAIL-4).
+            for batch in &mut batches {
+                *batch = Bytes::copy_from_slice(batch);
+            }
+        }
         if let Some(base_offset) = state.batch_around_log_end(push) {
             return Err(PushError::InsideBatch(base_offset));
         }

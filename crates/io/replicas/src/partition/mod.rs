@@ -9,6 +9,8 @@
 mod ack_queue;
 mod activity;
 mod append;
+#[cfg(test)]
+mod cached_batches_tests;
 mod cleaning;
 mod damage;
 #[cfg(test)]

@@ -85,6 +85,8 @@ impl Partition {
             return Err(PushError::NotFollower);
         };
         let end = state.log.log_end_offset();
+        // Nobody reads this replica yet, and the batches are slices of downloaded blocks (TAIL-4).
+        state.log.release_tail_below(end);
         state.log.on_high_watermark(end);
         if let Role::Follower(follower) = &mut state.role {
             follower.high_watermark = end;

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use config::ServerConfig;
 use metadata::MetadataImage;
 use rpc::{Network, PeerIdentity};
 use storage::FileSystem;
@@ -77,7 +78,17 @@ impl LoneReplicas {
         pool: BlockingPool,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        let config = lone_config(paths);
+        Self::with_config(image, lone_config(paths), file_system, pool, clock).await
+    }
+
+    /// As [`Self::with_clock`], with the caller's settings.
+    pub(crate) async fn with_config(
+        image: MetadataImage,
+        config: ServerConfig,
+        file_system: Arc<dyn FileSystem>,
+        pool: BlockingPool,
+        clock: Arc<dyn Clock>,
+    ) -> Self {
         let (node, metadata) = (config.node_id, Some(config.metadata_log_dir.as_path()));
         let mut ids = 0;
         let mut new_uuid = || {

@@ -10,9 +10,8 @@
 //! - TAIL-3: the tail may exceed its usual size to keep batches that the leader hasn't sent to every follower yet.
 //!   Otherwise a few large batches would evict unsent batches, and the leader would have to read those from the segment
 //!   files.
-//!
-//! A cached batch is a `Bytes` slice that keeps its whole underlying buffer allocated, and that buffer may be much
-//! larger than the batch. So the broker drops the cached batches of idle logs.
+//! - TAIL-4: the limits count a batch's length, but a `Bytes` slice keeps its whole buffer allocated. So a caller that
+//!   appends a small slice of a large buffer must copy it first, or release the tail after the append.
 
 use std::collections::VecDeque;
 

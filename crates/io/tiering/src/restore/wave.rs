@@ -16,9 +16,12 @@ use crate::Tier;
 use crate::marks::PAUSE;
 use crate::rounds::Stop;
 
-/// The replicas that download pieces, or the journals' blocks that are downloaded, at a time. It bounds the memory at
-/// about 128 MiB.
+/// The most replicas that download pieces, or blocks of journals that are downloaded, at a time.
 pub(super) const AT_ONCE: usize = 16;
+/// The memory of a replica that downloads a piece.
+const PIECE_BYTES: usize = 8 << 20;
+/// A block of a journal ends with the read that takes it past 2 MiB.
+const JOURNAL_BLOCK_BYTES: usize = 3 << 20;
 /// The marks of one request.
 const MARKS_MAX: usize = 2_000;
 
@@ -55,6 +58,12 @@ pub(super) async fn restore(tier: &Tier, point: &Point, replicas: Vec<RestoredRe
 }
 
 impl Wave<'_> {
+    /// A restore takes the whole memory share of downloads, because no consumer needs it yet.
+    fn downloads_at_once(&self, each_bytes: usize) -> usize {
+        let limit = &self.tier.replicas.shared().budgets.limit;
+        (limit.bytes_for(config::MemoryShare::Downloads) / each_bytes).clamp(1, AT_ONCE)
+    }
+
     fn leave_out(&mut self, id: TopicIdPartition, stop: &Stop) {
         let Some(replica) = self.intact.remove(&id) else { return };
         if let Stop::Bucket(error) = stop {
@@ -100,16 +109,8 @@ impl Wave<'_> {
         for (&id, replica) in &self.intact {
             jobs.push(work(replica, self.tier).map(move |result| (id, result)).boxed());
         }
-        // Each holds 8 MiB. No consumer needs the share of downloads yet.
-        let share = self
-            .tier
-            .replicas
-            .shared()
-            .budgets
-            .limit
-            .bytes_for(config::MemoryShare::Downloads);
         let results = stream::iter(jobs)
-            .buffer_unordered((share >> 23).clamp(1, AT_ONCE))
+            .buffer_unordered(self.downloads_at_once(PIECE_BYTES))
             .collect::<Vec<_>>()
             .boxed();
         for (id, result) in results.await {
@@ -128,7 +129,7 @@ impl Wave<'_> {
                     block,
                 )
             })
-            .buffered(AT_ONCE);
+            .buffered(self.downloads_at_once(JOURNAL_BLOCK_BYTES));
         while !self.intact.is_empty()
             && let Some((parts, block)) = blocks.next().await
         {
