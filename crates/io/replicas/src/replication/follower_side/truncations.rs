@@ -12,7 +12,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::{StreamExt, stream};
 use rpc::proto::{FollowRestart, FollowTruncate};
 use tokio::time::{Instant, sleep_until};
 use types::FollowId;
@@ -21,8 +21,10 @@ use super::super::to_leader::{Closed, ToLeaderTx};
 use super::LaneTask;
 use crate::partition::{Cut, Partition, PushError};
 
-/// The most truncations in a round. They leave half of the directory's pool to the syncs that producers wait for.
-const ROUND: usize = 8;
+/// The most truncations in a round. Its checkpoint needs about three times the syncs of a truncation.
+const ROUND: usize = 64;
+/// The most truncations at a time. They leave half of the directory's pool to the syncs that producers wait for.
+pub(super) const AT_ONCE: usize = 8;
 /// The longest pause after a round, which matters after a stall of the disk.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -90,13 +92,15 @@ impl LaneTask {
                 round.push(truncation);
             }
         }
-        let fetcher = Arc::clone(&self.fetcher);
-        join_all(partitions.iter().map(|partition| fetcher.sync_backlog(partition))).await;
-        let jobs =
-            partitions.iter().cloned().zip(round).map(|(partition, truncation)| {
-                fetcher.on_disk(partition.directory(), move || truncation.run(&partition))
+        let (fetcher, mut jobs) = (&*self.fetcher, Vec::new());
+        for (partition, truncation) in partitions.iter().map(Arc::clone).zip(round) {
+            jobs.push(async move {
+                fetcher.sync_backlog(&partition).await;
+                let directory = partition.directory();
+                fetcher.on_disk(directory, move || truncation.run(&partition)).await
             });
-        let outcomes = join_all(jobs).await;
+        }
+        let outcomes: Vec<_> = stream::iter(jobs).buffered(AT_ONCE).collect().await;
         fetcher.checkpoint_truncations(&partitions).await;
         self.truncations.paused_until = Some(Instant::now() + began.elapsed().min(PAUSE_MAX));
         for (partition, outcome) in partitions.iter().zip(outcomes) {

@@ -15,11 +15,13 @@ use storage::read_file;
 use storage::testing::MemoryFileSystem;
 use types::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, TimestampMs};
 
+use super::truncations::AT_ONCE;
 use super::{Commands, FollowTurn, LaneCommand, LaneTask, Partition, Route};
 use crate::testing::{LoneReplicas, NoNetwork};
 use crate::{BlockingPool, ReplicaFetchers};
 
-const TOPICS: [&str; 3] = ["a", "b", "c"];
+/// More than are truncated at a time.
+const TOPICS: [&str; AT_ONCE + 2] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
 const EPOCH: LeaderEpoch = LeaderEpoch(7);
 
 type Leader = Link<LeaderToFollower, FollowerToLeader>;
@@ -127,7 +129,7 @@ async fn the_truncations_of_a_stream_wait_for_the_disk_together() {
         let held = disk.clone();
         let hanging = thread::spawn(move || {
             let began = Instant::now();
-            while held.stalled_calls() < TOPICS.len() && began.elapsed() < Duration::from_secs(30) {
+            while held.stalled_calls() < AT_ONCE && began.elapsed() < Duration::from_secs(30) {
                 thread::yield_now();
             }
             let hanging = held.stalled_calls();
@@ -135,13 +137,29 @@ async fn the_truncations_of_a_stream_wait_for_the_disk_together() {
             hanging
         });
         let again = requests(leader).await;
-        assert_eq!(hanging.join().unwrap(), TOPICS.len());
+        assert_eq!(hanging.join().unwrap(), AT_ONCE);
         assert!(again.iter().all(|request| request.offset == 0));
         let checkpoint = read_file(disk, Path::new("/one/recovery-point-offset-checkpoint"));
         let checkpoint = String::from_utf8(checkpoint.unwrap().unwrap()).unwrap();
         for topic in TOPICS {
             assert!(checkpoint.contains(&format!("{topic} 0 0\n")), "{checkpoint}");
         }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn all_truncations_of_a_round_come_before_its_checkpoint() {
+    follow(async |lone, leader, disk| {
+        diverge(lone, leader, disk, "offset-checkpoint").await;
+        let is_truncated = |topic: &&str| replica(lone, topic).log_end().1 == Offset::ZERO;
+        let began = Instant::now();
+        while !TOPICS.iter().all(is_truncated) && began.elapsed() < Duration::from_secs(30) {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        let truncated = TOPICS.into_iter().filter(is_truncated).count();
+        disk.resume();
+        assert_eq!(truncated, TOPICS.len());
     })
     .await;
 }
