@@ -82,30 +82,31 @@ impl LaneTask {
     pub(super) async fn truncate(&mut self, tx: &ToLeaderTx) -> Result<(), Closed> {
         self.send_acks(tx).await?;
         let began = Instant::now();
-        let (mut partitions, mut round) = (Vec::new(), Vec::new());
-        while round.len() < ROUND
+        let (fetcher, mut partitions, mut jobs) = (Arc::clone(&self.fetcher), Vec::new(), Vec::new());
+        while jobs.len() < ROUND
             && let Some(truncation) = self.truncations.waiting.pop_front()
         {
             // A newer request may have replaced the one that the leader has answered.
             if let Some(partition) = self.partition_of(truncation.follow_id()) {
-                partitions.push(partition);
-                round.push(truncation);
+                partitions.push(Arc::clone(&partition));
+                let fetcher = &fetcher;
+                jobs.push(async move {
+                    fetcher.sync_backlog(&partition).await;
+                    let log = Arc::clone(&partition);
+                    let outcome = fetcher.on_disk(log.directory(), move || truncation.run(&log)).await;
+                    (partition, outcome)
+                });
             }
         }
-        let (fetcher, mut jobs) = (&*self.fetcher, Vec::new());
-        for (partition, truncation) in partitions.iter().map(Arc::clone).zip(round) {
-            jobs.push(async move {
-                fetcher.sync_backlog(&partition).await;
-                let directory = partition.directory();
-                fetcher.on_disk(directory, move || truncation.run(&partition)).await
-            });
-        }
-        let outcomes: Vec<_> = stream::iter(jobs).buffered(AT_ONCE).collect().await;
+        // The stream isn't read meanwhile, so Metadata requests must not wait for a sign of life on it (PEER-3).
+        fetcher.shared.peers.on_closed(self.route.leader);
+        let outcomes: Vec<_> = stream::iter(jobs).buffer_unordered(AT_ONCE).collect().await;
         fetcher.checkpoint_truncations(&partitions).await;
+        fetcher.shared.peers.on_reached(self.route.leader);
         self.truncations.paused_until = Some(Instant::now() + began.elapsed().min(PAUSE_MAX));
-        for (partition, outcome) in partitions.iter().zip(outcomes) {
+        for (partition, outcome) in outcomes {
             if let Some(outcome) = outcome {
-                self.follow_again(partition, outcome, tx).await?;
+                self.follow_again(&partition, outcome, tx).await?;
             } else {
                 let reason = "the truncation of the log hasn't ended".to_owned();
                 self.back_off(partition.id(), reason, tx).await?;
