@@ -23,7 +23,7 @@ for part in "$@"; do
     old) step clients kcat-old.sh ;;
     python | go | node | rust) step clients "$part/run.sh" ;;
     java) for version in "$CLIENTS_VERSION" "${share_versions[@]}" "${old_versions[@]}"; do step jars clients "$version"; done ;;
-    log-dirs) step jars clients "$CLIENTS_VERSION" ;;
+    log-dirs | overtaking) step jars clients "$CLIENTS_VERSION" ;;
     streams) for version in "$TOOLS_VERSION" "${old_versions[@]}"; do step jars streams "$version" streams; done ;;&
     streams) [ -n "${QUICK:-}" ] || step jars streams "$CLIENTS_VERSION" streams ;;&
     side-by-side) [ -n "${QUICK:-}" ] || step jars streams "$TOOLS_VERSION" streams ;;&

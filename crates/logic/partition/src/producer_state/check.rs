@@ -5,6 +5,7 @@
 //! known      older           any                                                 InvalidProducerEpoch
 //! known      newer           start at 0                                          Append
 //! known      the same        equal those of one of the last five batches         Duplicate
+//! known      the same        equal those of an overtaken batch (PID-8)           Duplicate
 //! known      the same        start at the last sequence + 1 (0 after i32::MAX)   Append
 //! unknown    any             start at 0                                          Append
 //! unknown    any             any, if its state may have been removed (PID-5)     Append

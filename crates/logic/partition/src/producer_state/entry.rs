@@ -3,8 +3,10 @@
 use records::{BatchHeader, NO_SEQUENCE, NO_TIMESTAMP};
 use types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
+use super::overtaken::Overtaken;
+
 /// The number of batches whose metadata is kept per producer. Idempotent clients have at most five in flight
-/// (`max.in.flight.requests.per.connection`), so a retry is always for one of them.
+/// (`max.in.flight.requests.per.connection`), so under one leader a retry is always for one of them.
 pub const BATCHES_RETAINED: usize = 5;
 
 /// An appended batch of a producer.
@@ -33,6 +35,7 @@ const NO_BATCH: BatchMetadata = BatchMetadata {
 struct Earlier {
     count: usize,
     batches: [BatchMetadata; BATCHES_RETAINED - 1],
+    overtaken: Option<Box<Overtaken>>,
 }
 
 /// One producer's state on one partition.
@@ -95,6 +98,13 @@ impl ProducerEntry {
             .chain(self.last_batch())
     }
 
+    /// The batches whose retry is recognised: the retained ones, then the overtaken ones (PID-8).
+    pub fn retriable_batches(&self) -> impl Iterator<Item = &BatchMetadata> {
+        let overtaken = self.earlier.iter().flat_map(|earlier| &earlier.overtaken);
+        self.batches()
+            .chain(overtaken.flat_map(|overtaken| overtaken.behind(self.last)))
+    }
+
     /// The last batch of the current producer epoch.
     #[must_use]
     pub fn last_batch(&self) -> Option<&BatchMetadata> {
@@ -107,15 +117,27 @@ impl ProducerEntry {
         self.last.last_sequence
     }
 
-    /// The retained batch that `header` is a retry of: it has the same producer epoch and sequences.
+    /// The retained or overtaken batch that `header` is a retry of: it has the same producer epoch and sequences.
     #[must_use]
     pub fn find_duplicate(&self, header: &BatchHeader) -> Option<&BatchMetadata> {
         if header.producer_epoch != self.producer_epoch || header.base_sequence < 0 {
             return None;
         }
         let (first, last) = (header.base_sequence, header.last_sequence());
-        self.batches()
+        self.retriable_batches()
             .find(|batch| batch.first_sequence() == first && batch.last_sequence == last)
+    }
+
+    /// Like [`Self::push`]. The removed batch stays as an overtaken one if it is below `leader_epoch_start` (PID-8).
+    pub(super) fn append(&mut self, batch: BatchMetadata, leader_epoch_start: Offset, now: TimestampMs) {
+        if let Some(earlier) = &mut self.earlier {
+            earlier.overtaken.take_if(|overtaken| overtaken.has_expired(now));
+            let [oldest, ..] = earlier.batches;
+            if earlier.count == earlier.batches.len() && oldest.last_offset < leader_epoch_start {
+                earlier.overtaken.get_or_insert_default().add(oldest, now);
+            }
+        }
+        self.push(batch);
     }
 
     /// Adds a batch, and removes the oldest one if there are more than [`BATCHES_RETAINED`].
@@ -128,6 +150,7 @@ impl ProducerEntry {
             Box::new(Earlier {
                 count: 0,
                 batches: [NO_BATCH; BATCHES_RETAINED - 1],
+                overtaken: None,
             })
         });
         if earlier.count == earlier.batches.len() {
@@ -140,7 +163,7 @@ impl ProducerEntry {
         }
     }
 
-    /// Keeps only the batches for which `keeps` holds.
+    /// Keeps only the retained batches for which `keeps` holds, and no overtaken ones.
     pub(super) fn retain(&mut self, keeps: impl Fn(&BatchMetadata) -> bool) {
         let kept: Vec<BatchMetadata> = self.batches().copied().filter(keeps).collect();
         (self.last, self.earlier) = (NO_BATCH, None);

@@ -1,7 +1,7 @@
 //! The state of a partition's idempotent and transactional producers (KIP-98), like Kafka's `ProducerStateManager`.
 //!
 //! - PID-1: a batch is never appended twice, as long as the partition has its producer's state and the batch is among
-//!   the producer's last five.
+//!   the producer's last five, or was among them at a recent change of leaders (`overtaken`).
 //! - PID-2: a producer's batches are appended in the order of their sequences.
 //! - PID-3: once a producer id has written with a newer epoch, its older epochs can't write.
 //! - PID-4: a lack of memory never lets a retry be appended twice. A leader removes only producers that have been idle
@@ -24,6 +24,7 @@
 mod check;
 mod entry;
 mod newcomers;
+mod overtaken;
 mod retry_window;
 mod snapshot;
 mod states;

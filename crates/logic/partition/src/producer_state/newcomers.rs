@@ -66,7 +66,10 @@ impl Newcomers {
                 && entry.producer_epoch == batch.producer.epoch
                 && batch.sequence != entry.last_sequence().wrapping_add(1) & i32::MAX
                 && entry.last_batch().is_some()
-                && entry.batches().all(|known| batch.sequence < known.first_sequence());
+                && entry.batches().all(|known| batch.sequence < known.first_sequence())
+                && entry
+                    .retriable_batches()
+                    .all(|known| batch.sequence != known.first_sequence());
             return if may_be_retry {
                 Err(AdmissionRefusal::NoMemory(id))
             } else {

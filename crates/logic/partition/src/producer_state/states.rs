@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use records::{BatchHeader, EndTransactionMarker};
-use types::{Offset, ProducerId, TimestampMs};
+use types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
 
 use super::{BatchMetadata, ProducerEntry};
 
@@ -38,6 +38,13 @@ struct Shed {
     seen: TimestampMs,
 }
 
+/// The first producer's batch of a leader epoch, or the first after a snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct EpochStart {
+    leader_epoch: LeaderEpoch,
+    offset: Offset,
+}
+
 /// The producers of one partition. The maps are ordered, so that equal logs result in equal snapshots.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerStates {
@@ -50,6 +57,7 @@ pub struct ProducerStates {
     /// A producer with a lower id may have written to this partition, even if no state exists for it (PID-5).
     forgotten_below: ProducerId,
     shed: Option<Shed>,
+    epoch_start: Option<EpochStart>,
 }
 
 impl Default for ProducerStates {
@@ -68,6 +76,7 @@ impl ProducerStates {
             open: BTreeMap::new(),
             forgotten_below: ProducerId(0),
             shed: None,
+            epoch_start: None,
         }
     }
 
@@ -117,14 +126,23 @@ impl ProducerStates {
         if !header.has_producer_id() || header.is_control() {
             return;
         }
+        let same_epoch = self
+            .epoch_start
+            .filter(|start| start.leader_epoch == header.leader_epoch);
+        let epoch_start = same_epoch.unwrap_or(EpochStart {
+            leader_epoch: header.leader_epoch,
+            offset: header.base_offset,
+        });
+        self.epoch_start = Some(epoch_start);
+        let batch = BatchMetadata {
+            last_sequence: header.last_sequence(),
+            last_offset: header.last_offset(),
+            offset_delta: header.last_offset_delta,
+            timestamp: header.largest_timestamp(),
+        };
         self.change(header.producer_id, now, |entry| {
             entry.set_epoch(header.producer_epoch);
-            entry.push(BatchMetadata {
-                last_sequence: header.last_sequence(),
-                last_offset: header.last_offset(),
-                offset_delta: header.last_offset_delta,
-                timestamp: header.largest_timestamp(),
-            });
+            entry.append(batch, epoch_start.offset, now);
             entry.last_timestamp = header.largest_timestamp();
             if header.is_transactional() && entry.current_txn_first_offset.is_none() {
                 entry.current_txn_first_offset = Some(header.base_offset);
@@ -181,6 +199,7 @@ impl ProducerStates {
     pub fn before(&self, offset: Offset) -> Self {
         let mut earlier = Self {
             shed: self.shed,
+            epoch_start: self.epoch_start.filter(|start| start.offset < offset),
             ..Self::new()
         };
         for (id, Known { entry, seen }) in &self.producers {
@@ -210,6 +229,7 @@ impl ProducerStates {
         self.producers.clear();
         self.idle.clear();
         self.open.clear();
+        self.epoch_start = None;
     }
 
     /// Like [`Self::clear`], if no snapshot follows.
