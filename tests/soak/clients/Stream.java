@@ -61,8 +61,8 @@ final class Stream {
         acknowledged = new AtomicLongArray(partitions.size());
         read = new AtomicLongArray(partitions.size());
         committed = new AtomicLongArray(partitions.size());
-        writing = new Progress(sent, acknowledged);
-        reading = new Progress(acknowledged, committed);
+        writing = new Progress("the write of " + shape.topic, sent, acknowledged);
+        reading = new Progress("the read of " + shape.topic, acknowledged, committed);
         filler = filler(FILLER_BYTES + shape.recordBytes);
     }
 
