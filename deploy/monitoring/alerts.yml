@@ -106,6 +106,7 @@ groups:
           action: "Run `klamm cluster describe`. Start the other replicas, or skip the records."
       - alert: KlammLogSetAside
         expr: klamm_log_manager_set_aside_logs > 0
+        for: 1m
         labels:
           severity: warning
         annotations:

@@ -50,3 +50,13 @@ tests:
       - expr: *firing
         eval_time: 7d
         exp_samples: [{labels: '{alertname="KlammRestorePointUnread",job="stuck"}', value: 1}]
+
+  - name: a log that an undelete sets aside for a moment raises no alert
+    interval: 5m
+    input_series:
+      - {series: 'klamm_log_manager_set_aside_logs{job="k",instance="a"}', values: 1 0 1 1}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 0m}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="KlammLogSetAside",job="k"}', value: 1}]
