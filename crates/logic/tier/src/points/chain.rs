@@ -114,6 +114,8 @@ impl PointPartition {
             }
         };
         Self {
+            // As a slice, the id would keep the last leader's whole reply in memory.
+            topic_id: uuid_bytes(self.id().topic_id.0),
             is_stale: true,
             committed: self.last_committed(),
             mark_version: mark.map_or(0, |mark| mark.version),

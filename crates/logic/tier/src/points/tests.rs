@@ -104,7 +104,9 @@ impl World {
         }
         if !answers {
             builder.withdraw(entry.id());
-            entry = self.entry().carried_over(Some(&self.mark), LeaderEpoch(self.epoch));
+            let before = self.entry();
+            entry = before.carried_over(Some(&self.mark), LeaderEpoch(self.epoch));
+            assert_ne!(entry.topic_id.as_ptr(), before.topic_id.as_ptr(), "no shared buffer");
         }
         if let Some((journal, trailer)) = builder.finish() {
             self.journals
