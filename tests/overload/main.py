@@ -15,7 +15,7 @@ from time import monotonic
 from kafka import KafkaNodes
 from lab import STOP_SIGNALS, Aborted, Lab
 from nodes import Nodes
-from scenarios import comparisons, compose, cpu, disk, election, memory, network
+from scenarios import comparisons, compose, cpu, disk, election, memory, network, page_cache
 
 ORDINARY: dict[str, Callable[[Lab], None]] = {
     "slow-disks": disk.slow_disks,
@@ -23,6 +23,8 @@ ORDINARY: dict[str, Callable[[Lab], None]] = {
     "one-disk-stalls": disk.one_disk_stalls,
     "slow-reads": disk.slow_reads,
     "refill": disk.refill,
+    "cold-logs": page_cache.cold_logs,
+    "stalled-reads": page_cache.stalled_reads,
     "slow-syncs": election.slow_syncs,
     "consumers": memory.consumers,
     "producer-ids": memory.producer_ids,

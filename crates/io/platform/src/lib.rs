@@ -11,6 +11,8 @@ mod linux;
 mod loopback;
 #[cfg(target_os = "linux")]
 mod memory_limit;
+#[cfg(target_os = "linux")]
+mod page_cache;
 mod parent;
 pub mod portable;
 #[cfg(test)]

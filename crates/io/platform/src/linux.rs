@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io;
 use std::net::TcpStream;
+use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::{AsRawFd as _, BorrowedFd, OwnedFd};
 use std::os::linux::net::SocketAddrExt as _;
@@ -46,6 +47,9 @@ pub fn limit_unsent(socket: BorrowedFd<'_>, bytes: usize) {
 
 /// Reads up to `length` bytes from the page cache. Fails with `WouldBlock` if the read might wait for the disk.
 pub fn read_cached_at(file: &File, length: usize, position: u64) -> io::Result<Vec<u8>> {
+    if crate::page_cache::would_start_disk_read(file, length, position) == Some(true) {
+        return Err(io::ErrorKind::WouldBlock.into());
+    }
     let mut bytes = Vec::with_capacity(length);
     while bytes.len() < length {
         let (rest, at) = (length - bytes.len(), position + bytes.len() as u64);
@@ -109,6 +113,13 @@ pub fn write_out(file: &File, range: Range<u64>, wait: bool) -> io::Result<()> {
 pub fn release_page_cache(path: &Path) {
     if let Ok(file) = File::open(path) {
         let _ = rustix::fs::fadvise(file, 0, None, Advice::DontNeed);
+    }
+}
+
+/// Starts to read the page at `position`, unless it is cached. Blocks only while the disk's queue is full.
+pub fn prefetch_page(path: &Path, position: u64) {
+    if let Ok(file) = File::open(path) {
+        let _ = rustix::fs::fadvise(file, position, Some(NonZeroU64::MIN), Advice::WillNeed);
     }
 }
 

@@ -67,6 +67,9 @@ pub fn allocate(file: &File, length: u64) -> Result<(), Errno> {
 /// Leaves the cached pages to the kernel.
 pub fn release_page_cache(_path: &Path) {}
 
+/// Leaves the read to the call that needs the page.
+pub fn prefetch_page(_path: &Path, _position: u64) {}
+
 /// Fails, because no call waits for one whole file system.
 pub fn sync_file_system(_path: &Path) -> io::Result<()> {
     Err(refusal("syncing a file system"))

@@ -9,6 +9,7 @@ use std::process::Command;
 
 use rustix::io::{FdFlags, fcntl_getfd};
 
+use crate::page_cache::would_start_disk_read;
 use crate::{linux, portable};
 
 /// A function of each side. It compiles only if both have the same signature.
@@ -32,6 +33,36 @@ fn a_cached_read_returns_the_bytes_or_leaves_them_to_a_blocking_read() {
             Err(error) => assert_eq!(error.kind(), ErrorKind::WouldBlock),
         }
     }
+}
+
+/// A file that is only on the disk. `None` if the kernel keeps it in memory, as on tmpfs, or doesn't tell.
+fn evicted_file() -> Option<tempfile::NamedTempFile> {
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    file.write_all(&[1; 100_000]).unwrap();
+    file.as_file().sync_all().unwrap();
+    if would_start_disk_read(file.as_file(), 100_000, 0)? {
+        // On overlayfs, the pages belong to another file.
+        return None;
+    }
+    linux::release_page_cache(file.path());
+    would_start_disk_read(file.as_file(), 1, 99_999)?.then_some(file)
+}
+
+#[test]
+fn a_cached_read_of_evicted_bytes_leaves_the_disk_alone() {
+    let Some(file) = evicted_file() else { return };
+    let error = linux::read_cached_at(file.as_file(), 10, 99_990).unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::WouldBlock);
+    assert_eq!(would_start_disk_read(file.as_file(), 10, 99_990), Some(true));
+}
+
+#[test]
+fn a_prefetch_reads_one_page() {
+    let Some(file) = evicted_file() else { return };
+    portable::prefetch_page(file.path(), 99_999);
+    linux::prefetch_page(file.path(), 99_999);
+    let is_missing = |position| would_start_disk_read(file.as_file(), 1, position).unwrap();
+    assert_eq!([0, 99_999].map(is_missing), [true, false]);
 }
 
 #[test]

@@ -49,5 +49,5 @@ pub use partition::{
     Partition, PartitionSettings, PartitionStatus, PushError, PushOutcome, REACTOR_WRITES, ReadError, ReadRequest,
     ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange,
 };
-pub use partition::{RemoteRead, TierStatus};
+pub use partition::{Prefetch, RemoteRead, TierStatus};
 pub use replication::{ReplicaFetchers, ReplicationServer, StallWatch, report_isr_changes};

@@ -180,6 +180,10 @@ impl FileSystem for Limited {
         self.inner.file_stat(path)
     }
 
+    fn prefetch(&self, path: &Path, position: u64) {
+        self.inner.prefetch(path, position);
+    }
+
     fn lock(&self, path: &Path) -> io::Result<Box<dyn FileLock>> {
         self.opening(path, || self.inner.lock(path))
     }

@@ -228,6 +228,9 @@ pub trait FileSystem: Debug + Send + Sync {
     /// As [`FileSystem::file_len`].
     fn file_stat(&self, path: &Path) -> io::Result<FileStat>;
 
+    /// Starts to read a file's page at `position` into the page cache. It is a hint, so it can't fail.
+    fn prefetch(&self, _path: &Path, _position: u64) {}
+
     /// Locks a file against other processes and other callers. Creates the file if it is missing.
     ///
     /// # Errors

@@ -265,6 +265,14 @@ impl FileSystem for GuardedFileSystem {
         self.health.read("stat", Some(path), || self.inner.file_stat(path))
     }
 
+    fn prefetch(&self, path: &Path, position: u64) {
+        if !self.health.is_offline() {
+            // On a stalled disk, this call hangs in place of the write that follows it (GUARD-4).
+            let _pending = self.health.begin();
+            self.inner.prefetch(path, position);
+        }
+    }
+
     fn lock(&self, path: &Path) -> io::Result<Box<dyn FileLock>> {
         self.health.read("lock", Some(path), || self.inner.lock(path))
     }

@@ -48,7 +48,7 @@ pub use log::{
     PreparedRead, ReadOutcome, ReadRequest, RebuiltIndexes, Retired, SegmentInfo, TailBudget, TimeLookup,
     TruncateOutcome,
 };
-pub use log::{CleaningBacklog, HorizonWrite, LogSummary, RetentionPoint, SummaryTask};
+pub use log::{CleaningBacklog, HorizonWrite, LastPage, LogSummary, RetentionPoint, SummaryTask};
 pub use log::{Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair};
 pub use log_config::{CompactionConfig, LogConfig, Retention};
 pub use log_error::LogError;

@@ -259,6 +259,10 @@ impl FileSystem for RealFileSystem {
         })
     }
 
+    fn prefetch(&self, path: &Path, position: u64) {
+        platform::prefetch_page(path, position);
+    }
+
     fn lock(&self, path: &Path) -> io::Result<Box<dyn FileLock>> {
         let file = open_file(path, OpenMode::CREATE)?;
         match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {

@@ -11,6 +11,7 @@ use client::{Client, EARLIEST, FetchSession, FetchTarget, checked, topic_name};
 use coordinators::milliseconds;
 use metadata::record::uuid_from;
 use mirror::{Answer, Problem, SourceOffsets, Step};
+use replicas::Prefetch;
 use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -248,13 +249,22 @@ impl Link {
     /// Appends the response's records, and returns their bytes.
     async fn take(&mut self, response: FetchResponse, asked_at: TimestampMs) -> usize {
         let (mut fetched, mut appended) = (0, 0);
-        for (at, (asked, data)) in self.session.on_response(response) {
+        let answers = self.session.on_response(response);
+        let has_records = |data: &PartitionData| data.records.as_ref().is_some_and(|it| !it.is_empty());
+        let with_records = answers.iter().filter(|(_, (_, data))| has_records(data));
+        let members = with_records.filter_map(|(at, _)| self.assigned.members.get(*at));
+        let (written, mut prefetch) = (
+            Vec::from_iter(members.map(|it| Arc::clone(&it.led.partition))),
+            Prefetch::default(),
+        );
+        for (at, (asked, data)) in answers {
             let Some(Member { led, .. }) = self.assigned.members.get(at) else {
                 continue;
             };
             let answer = answer_in(data);
             if let Answer::Records(_, records) = &answer {
                 fetched += records.len();
+                prefetch.before_append(&led.partition, written.iter().cloned());
             }
             self.is_doubted |= matches!(answer, Answer::Error(code) if is_elsewhere(code));
             let bytes = led.take(&self.mirrors, &self.mirror, (asked, asked_at), answer).await;

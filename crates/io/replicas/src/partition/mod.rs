@@ -28,6 +28,7 @@ mod mirrored;
 #[expect(clippy::module_inception, reason = "the folder's main type")]
 mod partition;
 mod partition_settings;
+mod prefetch;
 mod producer_memory;
 #[cfg(test)]
 mod producer_memory_tests;
@@ -67,6 +68,7 @@ pub use mirrored::{MirrorCut, MirroredLog, MirroredStatus};
 pub use partition::{Partition, PartitionStatus, ReplicaDisk};
 pub use partition_settings::PartitionSettings;
 pub(crate) use partition_settings::resolve;
+pub use prefetch::Prefetch;
 pub(crate) use progress::Setback;
 pub(crate) use push_stream::PushStream;
 pub use read::{ReadError, ReadRequest, ReadResult, ReadWaiter};

@@ -72,7 +72,7 @@ pub(crate) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
 }
 
 impl Partition {
-    fn gate(&self) -> &WriteGate {
+    pub(super) fn gate(&self) -> &WriteGate {
         &self.shared.gates[self.directory()]
     }
 

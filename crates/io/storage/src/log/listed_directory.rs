@@ -104,6 +104,10 @@ impl FileSystem for ListedDirectory {
         self.changing().remove_dir_all(path)
     }
 
+    fn prefetch(&self, path: &Path, position: u64) {
+        self.inner.prefetch(path, position);
+    }
+
     fn lock(&self, path: &Path) -> io::Result<Box<dyn FileLock>> {
         self.changing().lock(path)
     }

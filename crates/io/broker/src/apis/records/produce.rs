@@ -29,7 +29,7 @@ use super::check_threads::{CheckQueue, making_way};
 use super::current_leader::NamedLeaders;
 use super::departure_notice;
 use super::produce_checks::{BatchCheck, Budget, Checked, Progress, REQUEST_DECOMPRESSED_BYTES_MAX};
-use super::produce_delay::wait_for_disks;
+use super::produce_delay::{RequestLogs, wait_for_disks};
 use super::produce_failure::Failure;
 use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, producer_of, protocol_of};
 use super::produce_outcome::{ProducedPartition, Taken, Target};
@@ -85,6 +85,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .map(|id| access.check(Operation::Write, Resource::transactional_id(id))),
         access,
         frame_bytes: bytes,
+        logs: RequestLogs::new(&broker, &topic_data),
         budget: Budget::new(REQUEST_DECOMPRESSED_BYTES_MAX),
         has_unchecked: false,
         gate: SchemaGate {
@@ -208,6 +209,7 @@ struct BatchAppender<'a> {
     transactional: Option<Result<(), ErrorCode>>,
     has_several_producers: bool,
     frame_bytes: usize,
+    logs: RequestLogs,
     budget: Budget,
     /// Whether a batch waits for its check. All later ones wait, too, because a request may repeat a partition.
     has_unchecked: bool,
@@ -376,7 +378,7 @@ impl BatchAppender<'_> {
         self.append_checked(target, checked)
     }
 
-    fn append_checked(&self, target: Target, checked: Result<Checked, BatchError>) -> Result<Taken, Failure> {
+    fn append_checked(&mut self, target: Target, checked: Result<Checked, BatchError>) -> Result<Taken, Failure> {
         let batch = match checked {
             Ok(checked) => self.without_its_frame(checked.batch),
             Err(error) => return counted(&target.partition, Err(Failure::of_batch(error, &target.partition))),
@@ -418,7 +420,7 @@ impl BatchAppender<'_> {
 
     /// Appends each batch that begins a transaction in its partition, after the transaction coordinator has confirmed
     /// it.
-    async fn append_first_batches(&self, transactional_id: &str, topics: &mut [Topic], deadline: Instant) {
+    async fn append_first_batches(&mut self, transactional_id: &str, topics: &mut [Topic], deadline: Instant) {
         let (mut batches, mut parts) = (Vec::new(), Vec::new());
         for part in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
             if let Some(Taken::Waiting(first)) = part.taken.take_if(|taken| matches!(taken, Taken::Waiting(_))) {
@@ -441,11 +443,12 @@ impl BatchAppender<'_> {
         Ok(batch)
     }
 
-    fn write(&self, target: &Target, batch: Batch, guard: Option<VerificationGuard>) -> Result<Taken, Failure> {
+    fn write(&mut self, target: &Target, batch: Batch, guard: Option<VerificationGuard>) -> Result<Taken, Failure> {
         let partition = &target.partition;
         let (size_bytes, record_count) = (batch.bytes.len(), batch.header.record_count.unsigned_abs());
         let acks = self.acks.unwrap_or(Acks::All);
         *self.gate.client.appending.lock() = Some(partition.id());
+        self.logs.before_append(self.broker, partition);
         let appended = making_way(size_bytes, || {
             if batch.header.is_transactional() {
                 partition.append_in_transaction(batch, acks, None, guard)

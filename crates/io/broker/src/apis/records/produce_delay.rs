@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use replicas::Partition;
+use replicas::{Partition, Prefetch};
 use tokio::time::{sleep, timeout};
 use types::{PartitionIndex, TopicIdPartition};
 use wire::messages::produce_request::TopicProduceData;
@@ -77,20 +77,53 @@ fn holds_up_other_disks(broker: &BrokerContext, directories: &[usize]) -> bool {
 }
 
 fn demands(broker: &BrokerContext, topics: &[TopicProduceData]) -> BTreeMap<usize, Demand> {
-    let (image, mut demands) = (broker.shared.image.load(), BTreeMap::<usize, Demand>::new());
+    let mut demands = BTreeMap::<usize, Demand>::new();
+    for_each_batch(broker, topics, |id, bytes| {
+        if let Some(partition) = broker.replicas.partition(id) {
+            let demand = demands.entry(partition.directory()).or_default();
+            demand.bytes += bytes;
+            demand.partitions.push(partition);
+        }
+    });
+    demands
+}
+
+/// Visits the partition and the size of each batch whose topic exists.
+fn for_each_batch(broker: &BrokerContext, topics: &[TopicProduceData], mut visit: impl FnMut(TopicIdPartition, usize)) {
+    let image = broker.shared.image.load();
     for topic in topics {
         let by_name = || Some(image.topic(topic.name.0.as_str())?.id);
         let Some(topic_id) = topic_id(topic.topic_id).or_else(by_name) else {
             continue;
         };
         for part in &topic.partition_data {
-            let partition = PartitionIndex(part.index);
-            if let Some(partition) = broker.replicas.partition(TopicIdPartition { topic_id, partition }) {
-                let demand = demands.entry(partition.directory()).or_default();
-                demand.bytes += part.records.as_ref().map_or(0, Bytes::len);
-                demand.partitions.push(partition);
-            }
+            let (partition, bytes) = (PartitionIndex(part.index), part.records.as_ref().map_or(0, Bytes::len));
+            visit(TopicIdPartition { topic_id, partition }, bytes);
         }
     }
-    demands
 }
+
+/// The logs of a request, whose appends wait for a slow disk together.
+pub(super) struct RequestLogs {
+    ids: Vec<TopicIdPartition>,
+    prefetch: Prefetch,
+}
+
+impl RequestLogs {
+    pub(super) fn new(broker: &BrokerContext, topics: &[TopicProduceData]) -> Self {
+        let (mut ids, prefetch) = (Vec::new(), Prefetch::default());
+        if !matches!(topics, [only] if only.partition_data.len() == 1) {
+            for_each_batch(broker, topics, |id, _| ids.push(id));
+        }
+        Self { ids, prefetch }
+    }
+
+    pub(super) fn before_append(&mut self, broker: &BrokerContext, next: &Partition) {
+        let all = self.ids.iter().filter_map(|id| broker.replicas.partition(*id));
+        self.prefetch.before_append(next, all.filter(|it| it.is_named_leader()));
+    }
+}
+
+#[cfg(test)]
+#[path = "produce_delay_tests.rs"]
+mod tests;

@@ -18,7 +18,7 @@ use super::truncations::Truncation;
 use super::{FULL_PAUSE, LaneTask};
 use crate::blocking::yield_after;
 use crate::internal_topics::is_internal;
-use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback};
+use crate::partition::{Cut, Partition, Prefetch, PushError, PushOutcome, Setback};
 use crate::write_gate::Appender;
 
 /// Each partition that already pauses on a stream adds this to the minimum pause of the next one, up to the limit below.
@@ -45,7 +45,11 @@ impl LaneTask {
         match message.message {
             Some(FromLeader::Pushes(batch)) => {
                 self.wait_for_disk(&batch.pushes, tx).await?;
+                let mut prefetch = Prefetch::default();
                 for push in &batch.pushes {
+                    if let Some(next) = self.appended_by(push) {
+                        prefetch.before_append(&next, batch.pushes.iter().filter_map(|it| self.appended_by(it)));
+                    }
                     self.on_push(push, tx).await?;
                 }
                 if self.lane == Lane::CatchUp {
@@ -92,10 +96,17 @@ impl LaneTask {
         }
     }
 
+    /// The partition of a push with records.
+    fn appended_by(&self, push: &Push) -> Option<Arc<Partition>> {
+        if push.records.is_empty() {
+            return None;
+        }
+        self.partition_of(FollowId(push.follow_id))
+    }
+
     /// Waits until the stream's log directory takes these batches. The coordinators' records never wait.
     async fn wait_for_disk(&self, pushes: &[Push], tx: &ToLeaderTx) -> Result<(), Closed> {
-        let mut with_records = pushes.iter().filter(|push| !push.records.is_empty());
-        let partition = with_records.find_map(|push| self.partition_of(FollowId(push.follow_id)));
+        let partition = pushes.iter().find_map(|push| self.appended_by(push));
         let Some(partition) = partition.filter(|it| !it.is_disk_ready() && !is_internal(it.topic().as_str())) else {
             return Ok(());
         };

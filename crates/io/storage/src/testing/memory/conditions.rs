@@ -1,6 +1,6 @@
 //! Conditions of the disk that tests set: its clock, its page cache, and calls that hang.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use types::TimestampMs;
 
@@ -31,6 +31,17 @@ impl MemoryFileSystem {
     /// The syncs and their steps since the last call of this method. The first call starts the recording.
     pub fn take_device_writes(&self) -> Vec<DeviceWrite> {
         self.state.lock().device_writes.replace(Vec::new()).unwrap_or_default()
+    }
+
+    /// The files that were prefetched since the last call of this method. The first call starts the recording.
+    pub fn take_prefetches(&self) -> Vec<PathBuf> {
+        self.state.lock().prefetches.replace(Vec::new()).unwrap_or_default()
+    }
+
+    pub(super) fn note_prefetch(&self, path: &Path) {
+        if let Some(prefetches) = &mut self.state.lock().prefetches {
+            prefetches.push(path.to_owned());
+        }
     }
 
     /// The number of bytes that were read from all files.

@@ -92,6 +92,7 @@ pub(super) struct State {
     pub(super) stalled_calls: usize,
     /// `None` until a test asks for them.
     pub(super) device_writes: Option<Vec<DeviceWrite>>,
+    pub(super) prefetches: Option<Vec<PathBuf>>,
 }
 
 /// A simulated disk in memory. Clones share the same disk.
@@ -460,6 +461,10 @@ impl FileSystem for MemoryFileSystem {
             created_ns: Some(file.created_ns),
             version: file.writes,
         })
+    }
+
+    fn prefetch(&self, path: &Path, _position: u64) {
+        self.note_prefetch(path);
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn FileLock>> {

@@ -1,0 +1,64 @@
+//! Asks Linux which pages of a file are in memory.
+//!
+//! A read with `RWF_NOWAIT` never waits for its own pages. But newer kernels start to fetch the missing ones, and that waits
+//! for a place in the disk's queue: milliseconds on a busy disk, and for ever on a stalled one. `cachestat` starts nothing.
+
+use std::fs::File;
+use std::os::fd::AsRawFd as _;
+use std::sync::LazyLock;
+
+/// The same on all 64-bit targets. `libc` lacks the constant.
+const SYS_CACHESTAT: libc::c_long = 451;
+/// A read of cached pages may make the kernel read ahead, so the pages after them must be cached, too. This covers
+/// the usual values of a disk's `read_ahead_kb`.
+const READ_AHEAD_BYTES: u64 = 4 << 20;
+
+/// systemd's `SystemCallFilter` ends a process for a call that isn't on its list. Container runtimes return an error.
+static MAY_ASK: LazyLock<bool> = LazyLock::new(|| {
+    std::env::var_os("INVOCATION_ID").is_none() || crate::linux::process_figure("status", "Seccomp") == Some(0)
+});
+
+#[repr(C)]
+struct Span {
+    start: u64,
+    length: u64,
+}
+
+#[repr(C)]
+#[derive(Default)]
+struct Counts {
+    cached_pages: u64,
+    others: [u64; 4],
+}
+
+/// Whether a read of these bytes would send a request to the disk. `None` if the kernel doesn't tell (before Linux 6.5).
+pub(crate) fn would_start_disk_read(file: &File, length: usize, position: u64) -> Option<bool> {
+    let reach = position.saturating_add(length as u64).saturating_add(READ_AHEAD_BYTES);
+    let end = reach.min(file.metadata().ok()?.len());
+    if end <= position {
+        return Some(false);
+    }
+    let page_bytes = page_bytes()?;
+    let span = Span {
+        start: position,
+        length: end - position,
+    };
+    Some(cached_pages(file, &span)? < end.div_ceil(page_bytes) - position / page_bytes)
+}
+
+#[expect(unsafe_code, reason = "the standard library doesn't tell the page size")]
+fn page_bytes() -> Option<u64> {
+    // SAFETY: the call takes no pointer.
+    u64::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).ok()
+}
+
+#[expect(unsafe_code, reason = "rustix has no cachestat")]
+fn cached_pages(file: &File, span: &Span) -> Option<u64> {
+    if !*MAY_ASK {
+        return None;
+    }
+    let mut counts = Counts::default();
+    // SAFETY: the descriptor is open, and both structs have the kernel's layout and outlive the call.
+    let result = unsafe { libc::syscall(SYS_CACHESTAT, file.as_raw_fd(), &raw const *span, &raw mut counts, 0) };
+    (result == 0).then_some(counts.cached_pages)
+}

@@ -1,0 +1,46 @@
+//! Lets the appends of one request or message wait for a slow disk together.
+//!
+//! An append extends the last page of its log. If other traffic has evicted that page, the kernel first reads it, and that
+//! takes a whole turn in the disk's queue. With hundreds of partitions, a request would take seconds. Each log would then be
+//! written so rarely that its page is evicted again, so the slowness would keep itself up.
+//!
+//! So after a slow write, the reads for all logs of the request start at once. That is only a hint to the kernel: the
+//! appends stay in their order, and the simulation doesn't depend on it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::partition::Partition;
+use super::writer::{WAIT_IN_PLACE, handed_over};
+
+/// Prefetches the last pages of a request's logs, at most once for each log directory.
+#[derive(Debug, Default)]
+pub struct Prefetch {
+    done_directories: Vec<usize>,
+}
+
+impl Prefetch {
+    /// Call it before each append. `all` are the request's partitions, and is only read if the disk of `next` is slow.
+    pub fn before_append(&mut self, next: &Partition, all: impl Iterator<Item = Arc<Partition>>) {
+        let (directory, health) = (next.directory(), next.health.load());
+        // An append that will be refused must not wait for the disk.
+        if !health.is_slow() || health.is_stalled() || health.is_full() || self.done_directories.contains(&directory) {
+            return;
+        }
+        self.done_directories.push(directory);
+        let on_this_disk = all.filter(|it| it.directory() == directory);
+        let partitions: BTreeMap<_, _> = on_this_disk.map(|it| (it.id(), it)).collect();
+        if partitions.len() < 2 {
+            return;
+        }
+        let prefetch = || {
+            for partition in partitions.values() {
+                let state = partition.try_lock_for(WAIT_IN_PLACE);
+                if let Some(page) = state.and_then(|state| state.log.last_page()) {
+                    page.prefetch();
+                }
+            }
+        };
+        next.gate().occupy(|| handed_over(prefetch));
+    }
+}
