@@ -6,7 +6,7 @@
 //! load, this saves a sixth of the CPU time and a third of the memory.
 //!
 //! The free memory between used blocks would then never return to the kernel after a peak. So a thread returns it
-//! whenever the node is idle, or holds more than half of its memory limit.
+//! whenever the node is idle, or holds much of its memory limit, which the page cache has to share.
 
 #[cfg(target_env = "gnu")]
 use std::env::var_os;
@@ -28,6 +28,10 @@ const KEPT_BYTES: std::ops::Range<u64> = (16 << 20)..(128 << 20);
 /// from a heap and are reused.
 #[cfg(target_env = "gnu")]
 const OWN_MAPPING_BYTES: i32 = 32 << 20;
+/// A heap grows by this much more than is needed. `calloc` clears that part, so glibc's 128 KiB would make a quarter of
+/// sled's unused histograms resident.
+#[cfg(target_env = "gnu")]
+const PADDING_BYTES: i32 = 16 << 10;
 /// The node uses one heap for this many cores. That is enough, because threads have their own caches for small blocks.
 #[cfg(target_env = "gnu")]
 const CORES_PER_HEAP: usize = 2;
@@ -40,10 +44,12 @@ const BYTES_PER_HEAP: u64 = 512 << 20;
 /// The period over which the node's load is measured.
 const PERIOD: Duration = Duration::from_secs(5);
 /// A node is idle if it has used less CPU time in a period: 5 % of a core. Returning memory locks each heap for up to a
-/// few milliseconds, so a busy node doesn't do it.
+/// few milliseconds, so a busy node does it only if it holds much memory.
 const IDLE_BELOW: Duration = Duration::from_millis(250);
 /// A node that stays idle returns memory once in this many periods, because expiry frees memory without much load.
 const REPEAT_PERIODS: u32 = 12;
+/// So does a busy node that holds more than one part in this many of its limit. With many clients, a node is never idle.
+const NOTABLE_SHARE: u64 = 8;
 
 /// Applies the allocator settings. Call it before any thread starts. It does nothing unless the C library is glibc.
 #[cfg(target_env = "gnu")]
@@ -61,6 +67,7 @@ pub(crate) fn set_up(limit_bytes: u64) {
         ("MALLOC_ARENA_MAX", libc::M_ARENA_MAX, i32::try_from(heaps).unwrap_or(1)),
         ("MALLOC_TRIM_THRESHOLD_", libc::M_TRIM_THRESHOLD, kept),
         ("MALLOC_MMAP_THRESHOLD_", libc::M_MMAP_THRESHOLD, OWN_MAPPING_BYTES),
+        ("MALLOC_TOP_PAD_", libc::M_TOP_PAD, PADDING_BYTES),
     ];
     for (variable, parameter, value) in settings {
         // Don't override an allocator setting that the operator has made through an environment variable.
@@ -76,18 +83,18 @@ pub(crate) fn set_up(limit_bytes: u64) {
 #[cfg(not(target_env = "gnu"))]
 pub(crate) fn set_up(_limit_bytes: u64) {}
 
-/// Starts the thread that returns free memory to the kernel while the node is idle. Call it before the node starts.
+/// Starts the thread that returns free memory to the kernel. Call it before the node starts.
 pub(crate) fn return_memory_when_idle(limit_bytes: u64) -> io::Result<()> {
     // The parser of the command line has freed its pages. Buffers that stay mostly unused would take and keep them.
     return_free_memory();
     let cpu_time = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
-    let is_short = move || platform::process_figure("status", "RssAnon").is_some_and(|kib| kib << 10 > limit_bytes / 2);
     let watch = move || {
-        let mut idleness = Idleness::default();
+        let mut schedule = Schedule::new(limit_bytes);
         loop {
             let before = cpu_time();
             std::thread::park_timeout(PERIOD);
-            if idleness.is_due(cpu_time().saturating_sub(before)) || is_short() {
+            let held_bytes = platform::process_figure("status", "RssAnon").unwrap_or(0) << 10;
+            if schedule.is_due(cpu_time().saturating_sub(before), held_bytes) {
                 return_free_memory();
             }
         }
@@ -95,19 +102,32 @@ pub(crate) fn return_memory_when_idle(limit_bytes: u64) -> io::Result<()> {
     std::thread::Builder::new().name("memory".into()).spawn(watch).map(drop)
 }
 
-/// Counts the idle periods in a row.
-#[derive(Debug, Default)]
-struct Idleness(u32);
+/// Decides after which periods memory is returned.
+#[derive(Debug)]
+struct Schedule {
+    limit_bytes: u64,
+    was_idle: bool,
+    periods_since_return: u32,
+}
 
-impl Idleness {
+impl Schedule {
+    fn new(limit_bytes: u64) -> Self {
+        Self {
+            limit_bytes,
+            was_idle: false,
+            periods_since_return: 0,
+        }
+    }
+
     /// Whether to return memory after a period in which the node has used this much CPU time.
-    fn is_due(&mut self, used: Duration) -> bool {
-        self.0 = if used < IDLE_BELOW {
-            self.0 % REPEAT_PERIODS + 1
-        } else {
-            0
-        };
-        self.0 == 1
+    fn is_due(&mut self, used: Duration, held_bytes: u64) -> bool {
+        let is_idle = used < IDLE_BELOW;
+        let periods = self.periods_since_return.saturating_add(1);
+        let repeats = periods >= REPEAT_PERIODS && (is_idle || held_bytes > self.limit_bytes / NOTABLE_SHARE);
+        let is_due = (is_idle && !self.was_idle) || repeats || held_bytes > self.limit_bytes / 2;
+        self.was_idle = is_idle;
+        self.periods_since_return = if is_due { 0 } else { periods };
+        is_due
     }
 }
 
@@ -126,12 +146,23 @@ fn return_free_memory() {}
 mod tests {
     use super::*;
 
+    /// The periods after which memory is returned.
+    fn due(schedule: &mut Schedule, used: Duration, held_bytes: u64, periods: u32) -> Vec<u32> {
+        (0..periods).filter(|_| schedule.is_due(used, held_bytes)).collect()
+    }
+
     #[test]
-    fn memory_returns_right_after_a_load_then_once_a_minute_and_never_under_load() {
-        let mut idleness = Idleness::default();
-        let mut due = |used, periods| (0..periods).filter(|_| idleness.is_due(used)).collect::<Vec<u32>>();
-        assert_eq!(due(Duration::ZERO, 30), [0, 12, 24]);
-        assert_eq!(due(IDLE_BELOW, 30), [0_u32; 0]);
-        assert_eq!(due(Duration::ZERO, 2), [0]);
+    fn a_small_node_returns_memory_right_after_a_load_then_once_a_minute_and_never_under_load() {
+        let mut schedule = Schedule::new(800);
+        assert_eq!(due(&mut schedule, Duration::ZERO, 100, 30), [0, 12, 24]);
+        assert_eq!(due(&mut schedule, IDLE_BELOW, 100, 30), [0_u32; 0]);
+        assert_eq!(due(&mut schedule, Duration::ZERO, 100, 2), [0]);
+    }
+
+    #[test]
+    fn a_busy_node_returns_memory_once_a_minute_above_an_eighth_of_its_limit_and_always_above_half() {
+        let mut schedule = Schedule::new(800);
+        assert_eq!(due(&mut schedule, IDLE_BELOW, 101, 30), [11, 23]);
+        assert_eq!(due(&mut schedule, IDLE_BELOW, 401, 3), [0, 1, 2]);
     }
 }

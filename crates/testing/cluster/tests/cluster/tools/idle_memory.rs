@@ -9,7 +9,16 @@ const PRIVATE_BYTES_MAX: u64 = 8_000_000;
 #[test]
 #[ignore = "the limit is for the release build"]
 fn an_idle_node_has_at_most_8_mb_of_private_memory() {
-    let cluster = Cluster::start(3).unwrap();
+    let mut cluster = Cluster::start(3).unwrap();
+    check_memory(&cluster);
+    // Only a start after a clean shutdown opens the cache of the metadata.
+    cluster.terminate(1).unwrap();
+    cluster.restart(1).unwrap();
+    check_memory(&cluster);
+}
+
+#[expect(clippy::print_stdout, reason = "the release check shows these figures")]
+fn check_memory(cluster: &Cluster) {
     for node in cluster.nodes() {
         node.wait_until_ready(60).unwrap();
     }
