@@ -1,5 +1,6 @@
 //! The pool for work that blocks on the disk. In the simulator the work runs on the calling task.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 
 use tokio::sync::{Semaphore, watch};
@@ -19,18 +20,54 @@ pub(crate) static CORES: LazyLock<usize> =
 #[derive(Debug, Clone)]
 pub enum BlockingPool {
     /// Runs the work on threads of the runtime's blocking pool.
-    Threads(Arc<Semaphore>),
+    Threads(Threads),
     /// Runs the work on the calling task, for tests.
     Inline,
     /// Runs the work on the calling task, once the flag is true. The simulator clears the flag to stall the disk.
     Gated(watch::Receiver<bool>),
 }
 
+/// A handle to a bounded pool of threads.
+#[derive(Debug, Clone)]
+pub struct Threads {
+    permits: Arc<Semaphore>,
+    /// The jobs of this handle and its clones that run or wait for a permit.
+    unfinished: Arc<AtomicUsize>,
+}
+
+/// Counts a job while it lives.
+struct Unfinished(Arc<AtomicUsize>);
+
+impl Unfinished {
+    fn new(count: &Arc<AtomicUsize>) -> Self {
+        count.fetch_add(1, Ordering::Relaxed);
+        Self(Arc::clone(count))
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
 impl BlockingPool {
     /// A bounded pool of threads.
     #[must_use]
     pub fn threads() -> Self {
-        Self::Threads(Arc::new(Semaphore::new(POOL_JOBS)))
+        Self::Threads(Threads {
+            permits: Arc::new(Semaphore::new(POOL_JOBS)),
+            unfinished: Arc::default(),
+        })
+    }
+
+    /// A handle to this same pool, with its own count of unfinished jobs.
+    pub(crate) fn counted_apart(&self) -> Self {
+        let mut handle = self.clone();
+        if let Self::Threads(threads) = &mut handle {
+            threads.unfinished = Arc::default();
+        }
+        handle
     }
 
     /// Creates a separate pool of the same kind. Its jobs don't count against this pool's limit.
@@ -66,9 +103,14 @@ impl BlockingPool {
     /// The number of jobs that run on threads now.
     pub(crate) fn running(&self) -> usize {
         match self {
-            Self::Threads(jobs) => POOL_JOBS - jobs.available_permits(),
+            Self::Threads(threads) => POOL_JOBS - threads.permits.available_permits(),
             Self::Inline | Self::Gated(_) => 0,
         }
+    }
+
+    /// Whether a job of this handle runs on a thread, or waits for one.
+    pub(crate) fn has_unfinished_jobs(&self) -> bool {
+        matches!(self, Self::Threads(threads) if threads.unfinished.load(Ordering::Relaxed) > 0)
     }
 
     /// Runs `work`. Returns `None` if it panicked or the runtime is shutting down.
@@ -79,11 +121,12 @@ impl BlockingPool {
                 gate.clone().wait_for(|open| *open).await.ok()?;
                 Some(work())
             }
-            Self::Threads(jobs) => {
+            Self::Threads(threads) => {
+                let unfinished = Unfinished::new(&threads.unfinished);
                 // The thread keeps the permit, because it stays blocked if the caller gives up.
-                let permit = Arc::clone(jobs).acquire_owned().await.ok()?;
+                let permit = Arc::clone(&threads.permits).acquire_owned().await.ok()?;
                 let job = move || {
-                    let _permit = permit;
+                    let _held = (permit, unfinished);
                     work()
                 };
                 tokio::task::spawn_blocking(job).await.ok()

@@ -126,7 +126,7 @@ impl LogReader {
 
     /// As [`Partition::read`], with the downloaded records. It doesn't wait for the bucket: see [`awaits_download`].
     pub async fn read(&self, partition: &Partition, request: &ReadRequest) -> Result<ReadResult, LogReadError> {
-        let (pool, mut request) = (self.replicas.reads_of(partition.directory()), *request);
+        let (pool, mut request) = (self.replicas.client_reads_of(partition.directory()), *request);
         loop {
             let is_remote = |offset| {
                 partition
@@ -159,7 +159,7 @@ impl LogReader {
         leader_epoch: Option<LeaderEpoch>,
         limit: SearchLimit,
     ) -> Result<ListedOffset, LogReadError> {
-        let pool = self.replicas.reads_of(partition.directory());
+        let pool = self.replicas.client_reads_of(partition.directory());
         let local = partition.list_offset(target, isolation, leader_epoch, pool).await?;
         match (target, local) {
             (ListOffsetsTarget::Earliest, Some((time, offset, LeaderEpoch::NONE))) => {
@@ -229,7 +229,7 @@ impl LogReader {
     pub async fn header_at(&self, partition: &Partition, offset: Offset) -> Option<BatchHeader> {
         let Some(remote) = partition.remote_records().filter(|it| it.offsets.contains(&offset)) else {
             return partition
-                .header_at(offset, self.replicas.reads_of(partition.directory()))
+                .header_at(offset, self.replicas.client_reads_of(partition.directory()))
                 .await;
         };
         let search = self.remote.get()?.header_at(partition, &remote, offset);

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use logging::Reminder;
 use metadata::proto::{Finding, FindingKind};
 use storage::DirectoryHealth;
 use tokio::time::sleep;
@@ -48,13 +49,23 @@ async fn watch(replicas: Arc<ReplicaManager>) {
             }
             let was_stalled = health.is_stalled();
             progress.on_round(health, gate.take_has_queued());
-            progress.queued_reads.push(replicas.reads_of(at).running() > 1);
+            // The backup and followers that catch up use the same threads. That matters only while a client reads, too.
+            let reads = replicas.client_reads_of(at);
+            progress
+                .queued_reads
+                .push(reads.has_unfinished_jobs() && reads.running() > 1);
             gate.check_backlog(health);
             if health.is_stalled() != was_stalled {
                 on_stall_changed(health);
                 replicas.note_room_changed();
             }
-            findings.extend(progress.finding(health));
+            if let Some(finding) = progress.finding(health) {
+                // The finding may be gone when an operator reads the alert.
+                if progress.logged.is_due() {
+                    logging::info!(reason = %finding.reason, "clients wait for the disk");
+                }
+                findings.push(finding);
+            }
             stalled += i64::from(health.is_stalled());
             unwritten_bytes += health.backlog().bytes();
         }
@@ -104,6 +115,7 @@ struct Progress {
     queued: RecentRounds,
     long_calls: RecentRounds,
     queued_reads: RecentRounds,
+    logged: Reminder<60>,
 }
 
 /// One bit for each recent round.

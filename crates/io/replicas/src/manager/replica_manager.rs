@@ -45,6 +45,8 @@ pub struct ReplicaManager {
     /// A second thread pool for each directory, used only to read records. This keeps slow reads from delaying syncs,
     /// checkpoints or the creation of replicas.
     pub(super) read_pools: Vec<BlockingPool>,
+    /// The same pools, for the reads that a client waits for.
+    client_read_pools: Vec<BlockingPool>,
     pub(super) hosted: RwLock<HashMap<TopicIdPartition, Arc<Partition>>>,
     pub(super) found: Mutex<HashMap<TopicIdPartition, FoundLog>>,
     /// Held while a log moves from `found` to `hosted`, and while the checkpoint writer lists both. Otherwise the
@@ -94,12 +96,14 @@ impl ReplicaManager {
     ) -> Arc<Self> {
         let checkpoints = (0..logs.directory_count()).map(|_| Mutex::default()).collect();
         let pools = (0..logs.directory_count()).map(|_| pool.another()).collect();
-        let read_pools = (0..logs.directory_count()).map(|_| pool.another()).collect();
+        let read_pools = Vec::from_iter((0..logs.directory_count()).map(|_| pool.another()));
+        let client_read_pools = read_pools.iter().map(BlockingPool::counted_apart).collect();
         let removals = (0..logs.directory_count()).map(|_| Removals::default()).collect();
         let manager = Arc::new(Self {
             shared,
             pools,
             read_pools,
+            client_read_pools,
             logs,
             fetchers,
             defaults,
@@ -156,6 +160,11 @@ impl ReplicaManager {
     #[must_use]
     pub fn reads_of(&self, directory: usize) -> &BlockingPool {
         self.read_pools.get(directory).unwrap_or(&self.pool)
+    }
+
+    /// As [`Self::reads_of`], for a client's reads. Only these can make the disk count as scarce.
+    pub(crate) fn client_reads_of(&self, directory: usize) -> &BlockingPool {
+        self.client_read_pools.get(directory).unwrap_or(&self.pool)
     }
 
     /// The thread pool for a data directory's blocking work, except for reads of records.

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use metadata::ImageDelta;
 use metadata::proto::FindingKind;
 use partition::Acks;
@@ -65,6 +66,29 @@ async fn a_stalled_directory_is_reported_and_returns_by_itself() {
     sleep(4 * SECOND).await;
     assert!(!is_reported());
     assert_eq!(lone.shared.findings.count(FindingKind::ResourceScarce), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn queued_reads_make_a_disk_scarce_only_if_a_client_waits_for_one() {
+    let disk = Arc::new(MemoryFileSystem::new());
+    let lone = LoneReplicas::on_disk(&["a"], &["/data"], disk, BlockingPool::threads()).await;
+    // The read lasts until its sender is dropped.
+    let slow_read = |pool: &BlockingPool| {
+        let (end, ended) = std::sync::mpsc::channel::<()>();
+        assert!(pool.run(move || ended.recv()).now_or_never().is_none());
+        end
+    };
+    // A paused clock doesn't advance by itself while a thread is blocked.
+    let is_soon_scarce = async || {
+        for _ in 0..80 {
+            advance(SECOND / 16).await;
+        }
+        lone.shared.findings.count(FindingKind::ResourceScarce) > 0
+    };
+    let _of_the_backup = [(); 2].map(|()| slow_read(lone.replicas.reads_of(0)));
+    assert!(!is_soon_scarce().await);
+    let _of_a_consumer = slow_read(lone.replicas.client_reads_of(0));
+    assert!(is_soon_scarce().await);
 }
 
 #[tokio::test(start_paused = true)]
