@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use metadata::proto::{Finding, FindingKind};
-use platform::{CpuLimits, Throttling, run_queue_time};
+use platform::{CoreTicks, CpuLimits, Throttling, run_queue_time};
 
 use crate::data_threads::cpu_time;
 use crate::http::NodeHealth;
@@ -19,7 +19,7 @@ const LEVEL_MAX: u32 = 3;
 const IDLE_CORES: f64 = 0.02;
 /// The part of the time for which a limit may stop the node. Bursts reach a limit now and then.
 const THROTTLED_MAX: f64 = 0.2;
-/// The part of its cores that a node may use.
+/// The part of its cores that a node may use, alone or together with other programs.
 const USED_MAX: f64 = 0.9;
 /// How many threads may wait for a core on average, for each core that the node uses, and at least for one.
 const WAITING_MAX: f64 = 0.5;
@@ -30,6 +30,7 @@ struct Totals {
     used: Duration,
     waited: Duration,
     throttling: Throttling,
+    ticks: CoreTicks,
 }
 
 impl Totals {
@@ -39,11 +40,14 @@ impl Totals {
         let used = rate(self.used, before.used);
         // Under a limit, `cores` is that limit, rounded down.
         let is_limited = self.throttling.periods > before.throttling.periods;
+        // Dozens of threads that wake together add up to a long wait, even on cores that are idle most of the time.
+        let idle = self.ticks.idle.saturating_sub(before.ticks.idle) as f64;
+        let are_cores_full = idle <= (1.0 - USED_MAX) * self.ticks.total.saturating_sub(before.ticks.total) as f64;
         if rate(self.throttling.time, before.throttling.time) > THROTTLED_MAX {
             Some(format!("its cgroup's limit throttles it at {used:.2} cores"))
         } else if !is_limited && used > USED_MAX * cores as f64 {
             Some(format!("it uses {used:.1} of {cores} cores"))
-        } else if rate(self.waited, before.waited) > WAITING_MAX * used.max(1.0) {
+        } else if are_cores_full && rate(self.waited, before.waited) > WAITING_MAX * used.max(1.0) {
             Some(format!("it gets {used:.2} cores, and its threads wait for more"))
         } else {
             None
@@ -88,6 +92,7 @@ fn watch(health: &NodeHealth) {
             used,
             waited: run_queue_time(),
             throttling: CpuLimits::of_process().throttling(),
+            ticks: CoreTicks::now(),
         });
         shortage.on_interval(totals.and_then(|totals| totals.shortage(&before?, elapsed, cores)));
         (measured_at, used_before, before) = (measured_at + elapsed, used, totals);
@@ -132,9 +137,21 @@ mod tests {
                 used,
                 waited,
                 throttling,
+                ticks: CoreTicks { idle: 4, total: 200 },
             };
             assert_eq!(totals.shortage(&Totals::default(), INTERVAL, 2).as_deref(), expected);
         }
+    }
+
+    #[test]
+    fn the_waits_of_many_threads_are_no_shortage_while_the_cores_have_room() {
+        let totals = Totals {
+            used: Duration::from_millis(220),
+            waited: Duration::from_millis(1_260),
+            throttling: Throttling::default(),
+            ticks: CoreTicks { idle: 104, total: 200 },
+        };
+        assert_eq!(totals.shortage(&Totals::default(), INTERVAL, 2), None);
     }
 
     #[test]

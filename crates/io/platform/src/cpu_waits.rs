@@ -71,9 +71,60 @@ pub fn run_queue_time() -> Duration {
     nanos.map(Duration::from_nanos).sum()
 }
 
+/// How the cores on which this process may run have spent their time, in the kernel's ticks. All programs count.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct CoreTicks {
+    /// The ticks in which a core had nothing to run.
+    pub idle: u64,
+    /// All ticks.
+    pub total: u64,
+}
+
+impl CoreTicks {
+    /// The totals since the machine's start.
+    pub fn now() -> Self {
+        let read = |path| read_to_string(path).unwrap_or_default();
+        Self::parse(&read("/proc/self/status"), &read("/proc/stat"))
+    }
+
+    fn parse(status: &str, stat: &str) -> Self {
+        let list = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"));
+        let allowed = Vec::from_iter(list.unwrap_or_default().trim().split(',').filter_map(|range| {
+            let (first, last) = range.split_once('-').unwrap_or((range, range));
+            Some(first.parse::<u32>().ok()?..=last.parse().ok()?)
+        }));
+        let is_allowed = |core: u32| allowed.iter().any(|range| range.contains(&core));
+        let mut sum = Self::default();
+        for (core, ticks) in stat
+            .lines()
+            .filter_map(|line| line.strip_prefix("cpu")?.split_once(' '))
+        {
+            let ticks = Vec::from_iter(ticks.split_whitespace().filter_map(|count| count.parse::<u64>().ok()));
+            // The columns after these repeat a part of the first two.
+            if let [user, nice, system, idle, io_wait, irq, soft_irq, steal, ..] = ticks[..]
+                && core.parse().is_ok_and(is_allowed)
+            {
+                sum.idle += idle + io_wait;
+                sum.total += user + nice + system + idle + io_wait + irq + soft_irq + steal;
+            }
+        }
+        sum
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_cores_that_the_process_may_use_are_counted() {
+        let cores = (0..5).map(|core| format!("cpu{core} 1 1 1 {} 1 1 1 1 7 7\n", 10 << core));
+        let stat = format!("cpu  5 5 5 310 5 5 5 5 35 35\n{}intr 9 9\n", String::from_iter(cores));
+        let found = CoreTicks::parse("Cpus_allowed:\t0d\nCpus_allowed_list:\t0,2-3\n", &stat);
+        assert_eq!(found, CoreTicks { idle: 133, total: 151 });
+        assert_eq!(CoreTicks::parse("", ""), CoreTicks::default());
+        assert_eq!(CoreTicks::now().total > 0, cfg!(target_os = "linux"));
+    }
 
     #[test]
     fn a_limit_is_found_in_both_versions_on_a_parent_and_in_a_container() {

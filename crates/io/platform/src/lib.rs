@@ -20,7 +20,7 @@ pub mod portable;
 mod tests;
 
 pub use closed_pipe::is_reader_gone;
-pub use cpu_waits::{CpuLimits, Throttling, run_queue_time};
+pub use cpu_waits::{CoreTicks, CpuLimits, Throttling, run_queue_time};
 pub use hangup::is_hangup_ignored;
 #[cfg(target_os = "linux")]
 pub use linux::*;
