@@ -79,16 +79,19 @@ async fn queued_reads_make_a_disk_scarce_only_if_a_client_waits_for_one() {
         end
     };
     // A paused clock doesn't advance by itself while a thread is blocked.
-    let is_soon_scarce = async || {
+    let findings_soon = async || {
         for _ in 0..80 {
             advance(SECOND / 16).await;
         }
-        lone.shared.findings.count(FindingKind::ResourceScarce) > 0
+        lone.shared.findings.all()
     };
     let _of_the_backup = [(); 2].map(|()| slow_read(lone.replicas.reads_of(0)));
-    assert!(!is_soon_scarce().await);
+    // The clock runs ahead of the threads, so a checkpoint may count as a slow write.
+    let found = findings_soon().await;
+    assert!(!found.iter().any(|it| it.reason.starts_with("readers")), "{found:?}");
     let _of_a_consumer = slow_read(lone.replicas.client_reads_of(0));
-    assert!(is_soon_scarce().await);
+    let found = findings_soon().await;
+    assert!(found.iter().any(|it| it.kind() == FindingKind::ResourceScarce));
 }
 
 #[tokio::test(start_paused = true)]
