@@ -19,6 +19,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 
 use crate::blocking::{BlockingPool, CORES};
+use crate::partition::RunningPrefetches;
 
 /// The backlogs of all directories may fill one part in this many of the node's memory. By default, Linux begins to block
 /// writers at 15 %.
@@ -51,6 +52,7 @@ pub(crate) struct WriteGate {
     thread_left: Notify,
     /// The threads that have waited long for a log's writer lock.
     pub(crate) long_waits: AtomicUsize,
+    pub(crate) prefetches: RunningPrefetches,
 }
 
 #[derive(Debug, Default)]

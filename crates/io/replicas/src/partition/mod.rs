@@ -69,6 +69,7 @@ pub use partition::{Partition, PartitionStatus, ReplicaDisk};
 pub use partition_settings::PartitionSettings;
 pub(crate) use partition_settings::resolve;
 pub use prefetch::Prefetch;
+pub(crate) use prefetch::RunningPrefetches;
 pub(crate) use progress::Setback;
 pub(crate) use push_stream::PushStream;
 pub use read::{ReadError, ReadRequest, ReadResult, ReadWaiter};

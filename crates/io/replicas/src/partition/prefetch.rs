@@ -6,12 +6,51 @@
 //!
 //! So after a slow write, the reads for all logs of the request start at once. That is only a hint to the kernel: the
 //! appends stay in their order, and the simulation doesn't depend on it.
+//!
+//! A disk's queue may be too short for all these reads. The threads that wait for a place in it get one in turn, so the
+//! readers of a replay would leave the prefetch only a few. They therefore start no new read while it runs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::timeout;
 
 use super::partition::Partition;
 use super::writer::{WAIT_IN_PLACE, handed_over};
+
+/// A read waits at most this long, so that a series of prefetches can't stop the readers.
+const READ_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// Counts the prefetches that run in one log directory.
+#[derive(Debug, Default)]
+pub(crate) struct RunningPrefetches {
+    count: watch::Sender<usize>,
+}
+
+/// Counts one prefetch while it lives.
+pub(super) struct Running<'a>(&'a RunningPrefetches);
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.0.count.send_modify(|count| *count -= 1);
+    }
+}
+
+impl RunningPrefetches {
+    pub(super) fn begin(&self) -> Running<'_> {
+        self.count.send_modify(|count| *count += 1);
+        Running(self)
+    }
+
+    /// Call it before a read of old records from the disk.
+    pub(super) async fn give_way(&self) {
+        if *self.count.borrow() > 0 {
+            let _ = timeout(READ_DELAY_MAX, self.count.subscribe().wait_for(|count| *count == 0)).await;
+        }
+    }
+}
 
 /// Prefetches the last pages of a request's logs, at most once for each log directory.
 #[derive(Debug, Default)]
@@ -41,6 +80,7 @@ impl Prefetch {
                 }
             }
         };
+        let _running = next.gate().prefetches.begin();
         next.gate().occupy(|| handed_over(prefetch));
     }
 }

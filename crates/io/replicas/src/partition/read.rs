@@ -144,6 +144,7 @@ impl Partition {
                         outcome
                     }
                     None => {
+                        self.gate().prefetches.give_way().await;
                         let read = pool.run(move || file.run()).await.ok_or(ReadRefusal::NotLeader)?;
                         self.note_file_read();
                         self.noting_damage(read)?

@@ -145,6 +145,38 @@ async fn a_disk_that_does_not_answer_keeps_only_its_readers_waiting() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn only_a_read_from_the_disk_gives_way_to_a_prefetch_and_not_for_long() {
+    let lone = LoneReplicas::on_disk(&["a"], &["/data"], Arc::new(stored()), BlockingPool::Inline).await;
+    let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+    let read = async |offset| {
+        let request = ReadRequest {
+            isolation: partition::IsolationLevel::ReadUncommitted,
+            from: Offset(offset),
+            max_bytes: 1,
+            min_one: true,
+            leader_epoch: None,
+            last_fetched_epoch: None,
+            from_follower: false,
+        };
+        let read = partition.read(&request, &BlockingPool::Inline).await;
+        read.unwrap().records.len()
+    };
+
+    let running = partition.gate().prefetches.begin();
+    let mut cold = Box::pin(read(4));
+    assert_eq!(cold.as_mut().now_or_never(), None);
+    drop(running);
+    assert_eq!(cold.now_or_never(), Some(1));
+
+    let _endless = partition.gate().prefetches.begin();
+    partition.append(batch(0), Acks::Leader, None).unwrap();
+    assert_eq!(read(BATCHES).now_or_never(), Some(1), "new records need no disk");
+    let mut cold = Box::pin(read(10));
+    assert_eq!(cold.as_mut().now_or_never(), None);
+    assert_eq!(timeout(PATIENCE, cold).await, Ok(1));
+}
+
 /// The first write after startup opens its segment file by path. So the partition's directory must not be renamed until
 /// that write ends. Otherwise the path could lead to a file of a new topic with the same name.
 #[tokio::test]

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep_until};
 use types::{FollowId, TopicIdPartition};
 
 use self::truncations::Truncations;
+use super::arrivals::Arrivals;
 use super::commands::{Commands, LaneCommand};
 use super::cut_watch::Step;
 use super::replica_fetchers::FetcherShared;
@@ -46,8 +47,6 @@ const REOPEN_PAUSE_MAX: Duration = Duration::from_millis(500);
 const LOSS_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval at which a replica in a full directory checks for free space.
 const FULL_PAUSE: Duration = Duration::from_millis(500);
-/// Maximum number of the leader's messages that the follower handles before it sends its acknowledgements.
-const ACK_EVERY: usize = 16;
 
 #[derive(Debug)]
 struct Followed {
@@ -201,13 +200,11 @@ impl LaneTask {
             tokio::select! {
                 message = rx.recv() => {
                     let message = message.ok_or(Closed)?;
-                    cuts.on_message(is_probe_reply(&message));
                     self.fetcher.shared.peers.on_heard(self.route.leader);
-                    self.handle(message, &tx).await?;
-                    for _ in 1..ACK_EVERY {
-                        let Some(message) = rx.try_recv() else { break };
+                    let mut arrivals = Arrivals::new(message);
+                    while let Some(message) = arrivals.next(|| rx.try_recv()) {
                         cuts.on_message(is_probe_reply(&message));
-                        self.handle(message, &tx).await?;
+                        self.handle(message, &mut arrivals, &tx).await?;
                     }
                     self.send_acks(&tx).await?;
                 }

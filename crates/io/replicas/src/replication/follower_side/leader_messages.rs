@@ -13,12 +13,13 @@ use rpc::proto::leader_to_follower::Message as FromLeader;
 use rpc::proto::{Lane, LeaderToFollower, Push};
 use types::{ErrorCode, FollowId, TopicIdPartition};
 
+use super::super::arrivals::Arrivals;
 use super::super::to_leader::{Closed, ToLeaderTx, unfollow};
 use super::truncations::Truncation;
 use super::{FULL_PAUSE, LaneTask};
 use crate::blocking::yield_after;
 use crate::internal_topics::is_internal;
-use crate::partition::{Cut, Partition, Prefetch, PushError, PushOutcome, Setback};
+use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback};
 use crate::write_gate::Appender;
 
 /// Each partition that already pauses on a stream adds this to the minimum pause of the next one, up to the limit below.
@@ -41,14 +42,18 @@ fn awaits_sync(push: &Push, written: PushOutcome) -> bool {
 }
 
 impl LaneTask {
-    pub(super) async fn handle(&mut self, message: LeaderToFollower, tx: &ToLeaderTx) -> Result<(), Closed> {
+    pub(super) async fn handle(
+        &mut self,
+        message: LeaderToFollower,
+        later: &mut Arrivals,
+        tx: &ToLeaderTx,
+    ) -> Result<(), Closed> {
         match message.message {
             Some(FromLeader::Pushes(batch)) => {
                 self.wait_for_disk(&batch.pushes, tx).await?;
-                let mut prefetch = Prefetch::default();
                 for push in &batch.pushes {
                     if let Some(next) = self.appended_by(push) {
-                        prefetch.before_append(&next, batch.pushes.iter().filter_map(|it| self.appended_by(it)));
+                        later.prefetch(&next, &batch.pushes, |it| self.appended_by(it));
                     }
                     self.on_push(push, tx).await?;
                 }
