@@ -20,6 +20,7 @@ from scenarios import comparisons, compose, cpu, disk, election, memory, network
 ORDINARY: dict[str, Callable[[Lab], None]] = {
     "slow-disks": disk.slow_disks,
     "all-disks-stall": disk.all_disks_stall,
+    "short-freezes": disk.short_freezes,
     "one-disk-stalls": disk.one_disk_stalls,
     "slow-reads": disk.slow_reads,
     "refill": disk.refill,

@@ -13,6 +13,7 @@
 //! * CREW-2: if the active workers are busy or blocked, suspended ones are resumed. That takes at most 0.1 s if the
 //!   process is under load, and 0.4 s if it was idle.
 //! * CREW-3: the active workers can run every task, including those that were queued on a suspended worker.
+//! * CREW-4: if a task wakes another one and then blocks its worker, a different worker runs the woken task.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -21,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use rustix::time::{ClockId, clock_gettime};
-use tokio::runtime::{Handle, RuntimeMetrics};
+use tokio::runtime::{Builder, Handle, RuntimeMetrics};
 use tokio::sync::Notify;
 
 /// The time between two load measurements while the process is busy. A measurement takes at most 50 µs.
@@ -210,6 +211,17 @@ impl Workers {
         let suspended = self.suspended.lock();
         self.count - (suspended.count - suspended.resuming)
     }
+}
+
+/// A builder for the data plane's runtime.
+pub(crate) fn builder(workers: usize) -> Builder {
+    let mut builder = Builder::new_multi_thread();
+    builder.enable_all().worker_threads(workers).thread_name("data");
+    // By default, the task that was woken last waits in a slot that only its worker reads. The first write to a stalled
+    // disk blocks a worker, and would hold up that task for the whole stall, whichever client or disk it serves (CREW-4).
+    #[cfg(tokio_unstable)]
+    builder.disable_lifo_slot();
+    builder
 }
 
 /// Starts the thread that suspends and resumes this runtime's workers until the process exits.

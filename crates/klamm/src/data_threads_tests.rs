@@ -1,7 +1,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 
 use super::*;
 
@@ -58,11 +58,7 @@ fn a_worker_is_suspended_after_a_second_of_low_load() {
 }
 
 fn runtime() -> Runtime {
-    Builder::new_multi_thread()
-        .worker_threads(4)
-        .enable_all()
-        .build()
-        .unwrap()
+    builder(4).build().unwrap()
 }
 
 fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
@@ -122,5 +118,20 @@ fn a_worker_is_resumed_when_the_active_ones_are_blocked() {
     }
     drop(release);
     wait_until("one worker is active again", || workers.active() == 1);
+    runtime.shutdown_background();
+}
+
+#[test]
+#[cfg(tokio_unstable)]
+fn a_task_runs_although_the_one_that_woke_it_blocks_its_worker() {
+    let runtime = runtime();
+    let workers = start(runtime.handle()).unwrap();
+    wait_until("one worker is active", || workers.active() == 1);
+    let blocking = runtime.spawn(async {
+        let (answer, answered) = mpsc::channel();
+        tokio::spawn(async move { answer.send(()) });
+        answered.recv_timeout(LONG)
+    });
+    assert_eq!(runtime.block_on(blocking).unwrap(), Ok(()));
     runtime.shutdown_background();
 }

@@ -162,11 +162,8 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     // Start one worker thread per core, plus spare ones. A write to a stalled disk blocks its thread, and the spare
     // threads keep the node running meanwhile (promise DISK in `docs/reference/promises.md`).
     let threads = std::thread::available_parallelism().map_or(1, usize::from) + *REACTOR_WRITES;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .worker_threads(threads)
+    let runtime = data_threads::builder(threads)
         .max_blocking_threads(THREADS_MAX)
-        .thread_name("data")
         .build()?;
     if config.suspend_idle_threads {
         data_threads::watch(runtime.handle())?;

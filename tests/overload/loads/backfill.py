@@ -65,6 +65,9 @@ class Backfill:
     def acknowledged_bytes(self) -> int:
         return len(self.acknowledged) * len(VALUE)
 
+    def have_all_written(self) -> bool:
+        return len({record.number % len(self._threads) for record in self.acknowledged}) == len(self._threads)
+
     def has_ended(self) -> bool:
         return not any(thread.is_alive() for thread in self._threads)
 

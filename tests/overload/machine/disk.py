@@ -20,6 +20,7 @@ class Disk:
         self._lab = lab
         self._folder = folder
         self._cgroup = cgroup
+        self._is_frozen = False
         image = folder.with_suffix(".img")
         run("truncate", f"--size={size_bytes}", image)
         run("mkfs.ext4", "-q", "-N", inodes, "-E", "lazy_journal_init=1", image)
@@ -75,6 +76,17 @@ class Disk:
 
     def release(self) -> None:
         self._throttle(None, None)
+
+    def freeze(self) -> None:
+        """Blocks even writes to the page cache."""
+        self._lab.cleanup.callback(self.thaw)
+        self._is_frozen = True
+        run("fsfreeze", "--freeze", self._folder)
+
+    def thaw(self) -> None:
+        if self._is_frozen:
+            self._is_frozen = False
+            run("fsfreeze", "--unfreeze", self._folder)
 
     def bytes_read(self) -> int:
         return int((self._throttled / "stat").read_text().split()[2]) * SECTOR

@@ -1,13 +1,17 @@
 """Goals 1, 2 and 8: disks that are slow, or stall."""
 
 import math
+from functools import partial
 from time import monotonic
 
 from cluster import Cluster
 from lab import MB, Lab
 from loads.backfill import Backfill, Replay, filled_topic
-from loads.crowd import HEAVY_CLIENTS
+from loads.crowd import HEAVY_CLIENTS, Client, Crowd
+from loads.producing import repeat_request
+from messages import batch, metadata, produce
 from nodes import Nodes
+from wire import Address
 from witnesses.bystanders import Bystanders
 from witnesses.diagnosis import Diagnosis, judge_recovery
 from witnesses.roles import Roles
@@ -64,7 +68,8 @@ def all_disks_stall(lab: Lab) -> None:
     nodes.create_topic("backfill", 3)
     bystanders, roles = Bystanders(nodes), Roles(nodes)
     backfill = Backfill(nodes, "backfill", rate=2 * MB)
-    lab.wait_for("the first records", backfill.acknowledged_bytes)
+    # A producer that gets its id only after the stall writes nothing, and so is no heavy client.
+    lab.wait_for("records of each producer", backfill.have_all_written)
 
     for disk in disks:
         disk.stall()
@@ -82,6 +87,41 @@ def all_disks_stall(lab: Lab) -> None:
     roles.judge()
     bystanders.judge()
     Replay(backfill).judge()
+
+
+def short_freezes(lab: Lab) -> None:
+    """All file systems freeze ten times for 2 s, as for a snapshot. Each freeze catches a write that the nodes expect to be quick."""
+    nodes = Nodes(lab)
+    disks = nodes.add_disks().values()
+    nodes.start()
+    nodes.create_topic("busy", 6)
+    nodes.wait_until_healthy()
+    producers, askers = Crowd(lab), Crowd(lab)
+    waits: list[float] = []
+
+    def ask_for_metadata(broker: Address, client: Client) -> None:
+        with client.connect(broker) as connection:
+            while not client.stopped.wait(0.002):
+                began = monotonic()
+                metadata(connection, "busy")
+                waits.append(monotonic() - began)
+
+    for id, address in nodes.brokers.items():
+        producers.add(2, partial(repeat_request, address, produce("busy", nodes.led_by(id, "busy"), batch(200)), 0.002))
+        askers.add(4, partial(ask_for_metadata, address))
+    # In its first second, a client waits longer for leaders that are silent.
+    nodes.run_for(2)
+    for _ in range(10):
+        goal = producers.done() + 1_000
+        lab.wait_for("the producers", partial(lambda goal: producers.done() > goal, goal), every=0.1)
+        for disk in disks:
+            disk.freeze()
+        nodes.run_for(2)
+        for disk in disks:
+            disk.thaw()
+    askers.stop()
+    producers.stop()
+    lab.at_most(f"goal 6, Metadata requests of {len(waits)} that took over 1 s", sum(it > 1 for it in waits), 0)
 
 
 def one_disk_stalls(lab: Lab) -> None:
