@@ -7,13 +7,20 @@ use types::Offset;
 
 use super::course::{Course, MEMBERS};
 use crate::features::Feature;
-use crate::mirror::{A, B, Operator, Outcome, ensure};
+use crate::mirror::{A, B, Operator, Outcome, Sites, ensure};
 use crate::queues::Conduct;
 use crate::transactions::Place;
 use crate::world::LOOK_EVERY_MS;
 
 /// A group without consumers, whose offsets the operator resets.
 const PAUSED: &str = "paused";
+
+/// Whether the source's leader of the table has the records before `offset` only in its tier.
+fn is_only_tiered(sites: &Sites<'_>, offset: Offset) -> bool {
+    let (id, views) = (sites.id(A, Place::Table), sites.worlds[A].views());
+    let mut replicas = views.iter().filter_map(|view| view.replicas.get(&id?));
+    replicas.any(|it| it.is_leader && it.first_offset < it.log_start && offset <= it.log_start)
+}
 
 impl Course<'_, '_> {
     pub(super) fn start_mirror(&mut self) -> Outcome {
@@ -56,11 +63,11 @@ impl Course<'_, '_> {
         let end = self.sites.end(A, Place::Table);
         self.reset(Place::Input, Offset::ZERO)?;
         self.reset(Place::Table, end)?;
-        self.check_group(Some(end))?;
+        self.check_group(end, Some(end))?;
         self.reset(Place::Table, Offset(-1))?;
         self.stir();
         self.note_action(Place::Table, Feature::Undo);
-        self.check_group(None)
+        self.check_group(end, None)
     }
 
     fn reset(&mut self, place: Place, offset: Offset) -> Outcome {
@@ -69,21 +76,28 @@ impl Course<'_, '_> {
     }
 
     /// MIR-5: once `mirror check --group` says yes without a remark on the group, the standby has the source's offset.
-    fn check_group(&mut self, expected: Option<Offset>) -> Outcome {
+    ///
+    /// A source that has the record before `reset_to` only in its tier looks like one that has lost its disks. The mirror then
+    /// keeps the offset and reports it, and the operator deletes the group, as the report advises.
+    fn check_group(&mut self, reset_to: Offset, expected: Option<Offset>) -> Outcome {
         let Some(operator) = &mut self.operator else {
             return Ok(());
         };
         let mut check = CheckMirror::default();
         check.groups.push(PAUSED.to_owned());
         let reply = operator.repeat(self.sites, ("LIVE", "the check of a group"), |operator, sites| {
-            let reply = operator.call(sites, Call::Check(check.clone()))?;
-            Ok(reply.filter(|it| {
-                it.is_done
-                    && !it
-                        .findings
-                        .iter()
-                        .any(|finding| finding.subject.contains(PAUSED) && finding.text.contains(Place::Table.topic()))
-            }))
+            let Some(reply) = operator.call(sites, Call::Check(check.clone()))? else {
+                return Ok(None);
+            };
+            let mut remarks = reply.findings.iter().filter(|it| it.subject.contains(PAUSED));
+            let Some(remark) = remarks.find(|it| it.text.contains(Place::Table.topic())) else {
+                return Ok(reply.is_done.then_some(reply));
+            };
+            if expected.is_none() && remark.text.contains("the source shows none") && is_only_tiered(sites, reset_to) {
+                sites.count(B, "group deleted on the standby");
+                sites.perform(B, |mut actor| async move { actor.delete_group(PAUSED).await })?;
+            }
+            Ok(None)
         })?;
         let found = self.sites.perform(
             B,

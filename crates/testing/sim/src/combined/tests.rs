@@ -34,7 +34,8 @@ fn seeds_that_found_faults_keep_the_promises() {
     // An undeleted replica forgot its high watermark, while its log didn't.
     // In 2471, a rescue didn't search two brokers that came back while it began.
     // In 2554, a mirror's former leader kept a batch where the new one had written a marker.
-    for seed in [122, 1613, 2471, 2554] {
+    // In 450, a standby keeps a removed offset, because the source has the table only in its tier.
+    for seed in [122, 450, 1613, 2471, 2554] {
         assert_kept(seed, &run(Scenario::combined(seed), 60));
     }
 }
