@@ -1,6 +1,7 @@
 //! The phases of a run, and the steps that random and scripted runs share.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use metadata::proto::Finding;
@@ -39,6 +40,8 @@ pub(crate) struct Keeping {
     pub(super) damaged_hosts: BTreeSet<NodeId>,
     /// The hosts whose metadata files were harmed. They may exit, and the operator then empties their metadata log.
     pub(super) damaged_voters: BTreeSet<NodeId>,
+    /// The offset indexes that were harmed, each with its host.
+    pub(super) harmed_indexes: BTreeSet<(NodeId, PathBuf)>,
     pub(super) identities: Vec<DamagedIdentity>,
     /// The partitions for which the administrator has requested `min.insync.replicas=1`.
     pub(super) lowered_min_isr: BTreeSet<String>,
@@ -50,8 +53,8 @@ pub(crate) struct Keeping {
     pub(super) accepts_loss: bool,
     /// Whether the cluster loses all metadata once it is at rest, and its topics are then rescued.
     pub(super) ends_with_rescue: bool,
-    /// The paths of the logs that were set aside before that loss.
-    pub(super) aside_before: BTreeSet<String>,
+    /// The hosts and paths of the logs that were set aside before that loss.
+    pub(super) aside_before: BTreeSet<(NodeId, String)>,
 }
 
 impl Keeping {

@@ -29,6 +29,7 @@ const DERIVED: [(&str, &str); 6] = [
     ("leader-epoch-checkpoint", "harmed epoch checkpoint"),
     ("", "harmed other file of a partition"),
 ];
+const LAST_BYTE_OF_OFFSET: usize = 7;
 const LAST_BYTE_OF_EPOCH: usize = 15;
 /// A process may write to a deleted file for this long before an audit notices the missing records.
 const UNLINKED_MS: u64 = 3_000;
@@ -69,6 +70,9 @@ impl World {
         // A directory may go offline when a file vanishes under a running broker.
         host.ailing |= harm == Harm::Remove && (has_suffix(path, ".log") || kind == "deleted partition directory");
         self.keeping.damaged_hosts.insert(node);
+        if has_suffix(path, ".index") {
+            self.keeping.harmed_indexes.insert((node, path.to_owned()));
+        }
         *self.faults.entry(kind).or_default() += 1;
         self.note(format_args!(
             "{kind}: {harm:?} in {} while node {node} {state}",
@@ -178,6 +182,9 @@ impl World {
             if at == LAST_BYTE_OF_EPOCH && self.would_pass_recovery(node, id, piece, mask) == Some(true) {
                 return None;
             }
+            if at == LAST_BYTE_OF_OFFSET && self.would_move_unseen(node, id, piece, mask) == Some(true) {
+                return None;
+            }
             self.harm(node, &piece.file, Harm::Flip(piece.position + at, mask), kind);
         }
         self.note_harm(node, id, 0);
@@ -197,6 +204,19 @@ impl World {
         let changed = header.leader_epoch.0 ^ i32::from(mask);
         let ascends = (around[0].leader_epoch.0..=around[2].leader_epoch.0).contains(&changed);
         Some(ascends && header.next_offset() > disk.recovery_point(&log, &name).unwrap_or_default())
+    }
+
+    /// Whether this change of a base offset moves the batch within a gap, in a segment whose index is harmed too. Only that
+    /// index could show it (docs/reference/promises.md, HEAL).
+    fn would_move_unseen(&self, node: NodeId, id: TopicIdPartition, piece: &Piece, mask: u8) -> Option<bool> {
+        let (index, header) = (piece.file.with_extension("index"), piece.batch.as_ref()?.header);
+        self.keeping.harmed_indexes.get(&(node, index))?;
+        let log = Snapshot::of(&self.hosts[&node].disk).log(&self.keeping.ledger.lock().name(id))?;
+        let first = header.base_offset.0 ^ i64::from(mask);
+        let last = first + i64::from(header.last_offset_delta);
+        let headers: Vec<_> = log.batches().map(|batch| batch.header).collect();
+        let around = headers.windows(3).find(|three| three[1] == header)?;
+        Some(around[0].last_offset().0 < first && last < around[2].base_offset.0)
     }
 
     /// Shortens or deletes a segment, deletes a partition's directory, or harms its `partition.metadata`.

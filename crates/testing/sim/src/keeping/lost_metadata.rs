@@ -13,6 +13,7 @@ use super::damage::metadata_directory;
 use super::ledger::Number;
 use super::stored_log::Snapshot;
 use crate::clock::wall_time;
+use crate::fabric::NodeId;
 use crate::faults::Fault;
 use crate::invariants::Violation;
 use crate::world::World;
@@ -54,8 +55,8 @@ impl World {
 
     /// Empties all metadata logs of a cluster at rest, and follows "Lost metadata" in docs/guide/lost-metadata.md.
     pub(super) fn lose_metadata_at_rest(&mut self) -> Result<(), Violation> {
-        let findings = self.hosts.keys().flat_map(|node| self.findings(*node));
-        self.keeping.aside_before = findings.map(|finding| finding.path).collect();
+        let paths_on = |node: &NodeId| Vec::from_iter(self.findings(*node).into_iter().map(|it| (*node, it.path)));
+        self.keeping.aside_before = self.hosts.keys().flat_map(paths_on).collect();
         self.empty_all_metadata()?;
         self.keeping.has_lost_metadata = true;
         self.keeping.accepts_loss = true;

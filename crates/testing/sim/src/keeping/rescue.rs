@@ -86,7 +86,8 @@ impl World {
         let mut logs = Logs::new();
         for node in self.hosts.keys() {
             for finding in self.findings(*node) {
-                if finding.topic_id == topic.to_string() && !self.keeping.aside_before.contains(&finding.path) {
+                if finding.topic_id == topic.to_string() && !self.keeping.aside_before.contains(&(*node, finding.path))
+                {
                     logs.entry(finding.partition).or_default().insert(*node);
                 }
             }

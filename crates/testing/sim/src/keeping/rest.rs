@@ -45,7 +45,7 @@ impl World {
         self.wait_for_rest(SETTLE_MS)?;
         // The reading starts at the highest log start offset of the unharmed replicas.
         self.note_repairs();
-        self.check_topic_ids()?;
+        self.wait_for_topic_ids()?;
         self.read_everything()?;
         self.wait_until_idle()?;
         self.wait_for_rest(SETTLE_MS)
@@ -225,9 +225,13 @@ impl World {
                 may_set_aside || TopicId::parse(topic).is_some_and(|id| ledger.undo.may_stay.contains(&id))
             };
             self.check_kept_logs(&ledger, node, &disk)?;
+            // If all other nodes have restarted, none can tell that the end of a moved log was never committed (MOVED-3).
+            let have_restarted = self.hosts.iter().all(|(other, host)| *other == node || host.lives > 1);
+            let is_in_doubt = |reason: &str| have_restarted && reason.ends_with("which may have been acknowledged");
             let mut findings = self.findings(node).into_iter();
-            if let Some(finding) = findings.find(|it| !may_stay(&it.topic_id) || it.kind() != FindingKind::LogSetAside)
-            {
+            if let Some(finding) = findings.find(|it| {
+                it.kind() != FindingKind::LogSetAside || !(may_stay(&it.topic_id) || is_in_doubt(&it.reason))
+            }) {
                 return Err(unrest(format!("node {node} still reports {finding:?}")));
             }
         }
@@ -236,6 +240,15 @@ impl World {
             others.try_for_each(|(_, other)| ledger.compare(own, other))?;
         }
         Ok(())
+    }
+
+    /// A start from a summary doesn't read the topic id, so it may need the scrub.
+    fn wait_for_topic_ids(&mut self) -> Result<(), Violation> {
+        let until = self.now_ms + SETTLE_MS;
+        while self.check_topic_ids().is_err() && self.now_ms < until {
+            self.run_for(CHECK_EVERY_MS)?;
+        }
+        self.check_topic_ids()
     }
 
     fn check_topic_ids(&self) -> Result<(), Violation> {
