@@ -89,6 +89,12 @@ impl Candidate {
         other.summary.log_start_offset < start && start <= other.end()
     }
 
+    /// Whether `other` is the log from which this end was cut, and has grown beyond it since. Their leader epochs would
+    /// usually tell the same, but a damaged epoch is one reason why an end is set aside.
+    fn is_overtaken_by(&self, other: &Self) -> bool {
+        self.log.broker == other.log.broker && self.log.id_text() == other.log.id_text() && self.end() < other.end()
+    }
+
     fn is_prefix_of(&self, other: &Self) -> bool {
         let Some(epoch) = self.last_epoch() else {
             return self.end() <= other.end();
@@ -194,7 +200,7 @@ fn choose<'a>(copies: &[&'a Candidate], index: i32) -> Vec<&'a Candidate> {
         copy.is_end_copy()
             && copies
                 .iter()
-                .any(|whole| !whole.is_end_copy() && copy.starts_within(whole))
+                .any(|whole| !whole.is_end_copy() && (copy.starts_within(whole) || copy.is_overtaken_by(whole)))
     };
     for copy in copies.iter().filter(|copy| !is_fragment(copy)) {
         by_origin.entry(copy.origin()).or_default().push(*copy);
@@ -280,6 +286,15 @@ mod tests {
         for reason in [TOPIC_REPLACED, "the metadata is lost"] {
             copies[0].log.reason = reason.to_owned();
             assert_eq!(plan(&copies, None).partitions[0].holders, [1]);
+        }
+    }
+
+    #[test]
+    fn a_damaged_epoch_does_not_let_an_abandoned_end_replace_the_log_that_went_on() {
+        for (went_on_to, expected_end) in [(300, 300), (165, 170)] {
+            let mut copies = [copy(0, 1, &[(2, 0), (34, 165)], 170), copy(0, 1, &[(2, 0)], went_on_to)];
+            copies[0].log.reason = format!("{LEADER_LACKED} (broker 3, offsets 165 to 169)");
+            assert_eq!(plan(&copies, None).spans[0].end_offset, expected_end);
         }
     }
 

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use types::{BrokerEpoch, BrokerId, TopicIdPartition};
+use types::{BrokerEpoch, BrokerId, LeaderEpoch, TopicIdPartition};
 
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, Decision};
@@ -99,12 +99,24 @@ fn farthest(
         .iter()
         .rev()
         .filter(|replica| partition.last_known_elr.contains(replica));
-    members
-        .filter_map(|member| reports.get(member).map(|report| (*member, *report)))
+    let longest = members
+        .filter_map(|member| reports.get(member))
         // An epoch that the partition has never had comes from a damaged batch, whose CRC doesn't cover it.
-        .max_by_key(|(_, report)| {
+        .max_by_key(|report| {
             let is_plausible = report.last_epoch <= partition.leader_epoch.0;
             (is_plausible, report.last_epoch, report.log_end_offset)
-        })
-        .map(|(member, _)| member)
+        })?;
+    // A log whose records have all expired has no epoch. If it ends later, the other logs have only deleted records, and would
+    // use offsets again that consumers have passed. That is certain only for the replica that was eligible last, because any
+    // other one may have missed an unclean election.
+    let expired = eligible_last(partition)
+        .and_then(|member| reports.get(&member))
+        .filter(|report| report.last_epoch == LeaderEpoch::NONE.0 && report.log_end_offset > longest.log_end_offset);
+    Some(BrokerId(expired.unwrap_or(longest).broker_id))
+}
+
+/// A replica joins the last known ELR at its front. After an undelete or a rescue, the list only names the holders of logs.
+fn eligible_last(partition: &PartitionRegistration) -> Option<BrokerId> {
+    let first = partition.last_known_elr.first().copied();
+    first.filter(|_| partition.leader_epoch != partition.undelete_epoch)
 }

@@ -120,3 +120,26 @@ fn the_longest_log_leads_once_all_replicas_have_reported() {
     assert!(cluster.report(id, &[(1, 0, 12), (2, 1, 10), (3, 9, 99)]));
     assert_eq!(cluster.state(id), (2, vec![2], vec![], vec![]));
 }
+
+#[test]
+fn an_expired_log_leads_only_if_it_was_eligible_last_and_ends_later() {
+    // Broker 1 was eligible last. The epoch -1 stands for a log without records.
+    for (reports, leader) in [
+        ([(1, -1, 68), (2, -1, 68), (3, 0, 44)], 1),
+        ([(1, -1, 44), (2, -1, 44), (3, 0, 44)], 3),
+        ([(1, -1, 0), (2, 0, 44), (3, 0, 40)], 2),
+        ([(1, 1, 50), (2, 1, 40), (3, -1, 68)], 1),
+    ] {
+        let mut cluster = Cluster::with_brokers(3, 2);
+        let id = cluster.topic("t", &[3, 2, 1]);
+        for broker in [3, 2, 1] {
+            cluster.fence(broker);
+        }
+        for broker in [3, 2, 1] {
+            cluster.start(broker, true);
+        }
+        assert_eq!(cluster.state(id), (-1, vec![], vec![], vec![1, 2, 3]));
+        assert!(cluster.report(id, &reports));
+        assert_eq!(cluster.state(id).0, leader, "{reports:?}");
+    }
+}
