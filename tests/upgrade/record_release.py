@@ -287,7 +287,7 @@ def commands(path):
     yield f"command {' '.join(path)}: {' '.join(words)}"
     below = re.findall(r"^  (\w[\w-]*)", text.partition("Commands:\n")[2].partition("\n\n")[0], re.M)
     if not path:
-        below += ["kafka" + name for name in re.findall(r"(?:kafka| )(-[\w-]+)", text.partition("They are")[2])]
+        below += ["kafka" + name for name in re.findall(r"(?:kafka| )(-[\w-]+)", text.partition("They are")[2].partition("\n\n")[0])]
     for name in below:
         if name != "help":
             yield from commands([*path, name])

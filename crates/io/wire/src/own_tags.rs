@@ -181,6 +181,8 @@ mod tests {
             (SAVED_OFFSETS_TAG, 10_380),
             (SAVED_GROUPS_TAG, 10_381),
             (EXPECTED_TOPIC_TAG, 10_420),
+            (USAGE_TAG, 10_440),
+            (ANCESTRY_TAG, 10_520),
         ] {
             assert_eq!(tag, released);
         }
@@ -199,6 +201,7 @@ mod tests {
         assert_eq!(proto::EventsCall::default().request(), cluster(10_320));
         assert_eq!(proto::ActivityCall::default().request(), cluster(10_340));
         assert_eq!(proto::KeptCall::default().request(), cluster(10_360));
+        assert_eq!(proto::UsageCall::default().request(), cluster(10_440));
         assert_eq!(
             proto::SavedOffsetsCall::default().request(),
             OffsetFetchRequest::default().with_unknown_tagged_field(10_380, "".into())

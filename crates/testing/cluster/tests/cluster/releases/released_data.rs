@@ -60,6 +60,16 @@ fn data_of_release_0_4_is_whole_after_a_kill() {
 }
 
 #[test]
+fn data_of_release_0_5_is_whole_after_a_clean_stop() {
+    check_level_4(&upgrade(with_registry(), "0.5/clean.tar.gz"));
+}
+
+#[test]
+fn data_of_release_0_5_is_whole_after_a_kill() {
+    check_level_4(&upgrade(with_registry(), "0.5/killed.tar.gz"));
+}
+
+#[test]
 fn a_blank_node_restores_the_bucket_of_release_0_3() {
     restore("0.3/killed.tar.gz");
 }
@@ -67,6 +77,11 @@ fn a_blank_node_restores_the_bucket_of_release_0_3() {
 #[test]
 fn a_blank_node_restores_the_bucket_of_release_0_4() {
     restore("0.4/killed.tar.gz");
+}
+
+#[test]
+fn a_blank_node_restores_the_bucket_of_release_0_5() {
+    restore("0.5/killed.tar.gz");
 }
 
 fn restore(archive: &str) {
@@ -207,8 +222,11 @@ fn upgrade(builder: ClusterBuilder, archive: &str) -> Cluster {
         *lines = run(&cluster, command);
     }
 
-    let finished = run(&cluster, "cluster upgrade finish --yes");
-    assert_eq!(finished, ["The upgrade is finished. The cluster is at level 5."]);
+    // Release 0.5 has the newest level already.
+    if !archive.starts_with("0.5/") {
+        let finished = run(&cluster, "cluster upgrade finish --yes");
+        assert_eq!(finished, ["The upgrade is finished. The cluster is at level 5."]);
+    }
     cluster.terminate(1).unwrap();
     start(&mut cluster, &answers);
     repeat_last_batch(&cluster);

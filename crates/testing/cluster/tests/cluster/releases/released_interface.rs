@@ -14,7 +14,7 @@ const METRICS: &str = include_str!("../../../../../klamm/src/metrics/names.txt")
 #[test]
 fn nothing_of_an_earlier_release_is_gone() {
     let read = |release| fs::read_to_string(format!("../../../tests/upgrade/{release}/interface.txt")).unwrap();
-    let lists = ["0.1", "0.2", "0.3", "0.4"].map(read);
+    let lists = ["0.1", "0.2", "0.3", "0.4", "0.5"].map(read);
     let released: BTreeSet<&str> = lists.iter().flat_map(|list| list.lines()).collect();
     let build = Build::start();
     let gone: Vec<&str> = released.into_iter().filter(|line| !build.has(line)).collect();
