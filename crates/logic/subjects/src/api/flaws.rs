@@ -6,7 +6,6 @@ use schema::{InvalidSchema, Origin, Schema};
 use super::refusal::Refusal;
 use super::request::Call;
 use crate::store::definition::Definition;
-use crate::store::versions::Term;
 
 /// The setting that turns the rules for new schemas off.
 pub(super) const VALIDATE: &str = "validateNewSchemas";
@@ -22,7 +21,8 @@ impl Call<'_> {
     ) -> Result<(), Refusal> {
         let is_stored = |schema: String| {
             let fingerprint = Definition { schema, ..sent.clone() }.fingerprint();
-            self.visible_with(Term::Fingerprint(fingerprint)).next().is_some()
+            let mut stored = self.state.versions.with_fingerprint(fingerprint);
+            stored.any(|version| self.may_show(version))
         };
         if self.setting(subject, VALIDATE).is_some_and(|value| *value == false)
             || is_stored(sent.schema.clone())

@@ -91,10 +91,11 @@ impl<'a> Call<'a> {
     }
 
     pub(super) fn visible_with(&self, term: Term) -> impl Iterator<Item = &Version> {
-        self.state
-            .versions
-            .with(term)
-            .filter(|version| self.is_visible(version) && self.may_read(&version.subject))
+        self.state.versions.with(term).filter(|version| self.may_show(version))
+    }
+
+    pub(super) fn may_show(&self, version: &Version) -> bool {
+        self.is_visible(version) && self.may_read(&version.subject)
     }
 
     fn is_visible(&self, version: &Version) -> bool {

@@ -120,11 +120,11 @@ impl Call<'_> {
         Ok(())
     }
 
-    /// The id that the schema has in any subject, or a new one.
+    /// The lowest id that the schema has in any subject, or a new one.
     fn identify(&self, definition: Definition) -> Result<Identified, Refusal> {
         let (versions, guid) = (&self.state.versions, self.state.fingerprint_with_imports(&definition));
         let mut holders = versions
-            .with(Term::Fingerprint(definition.fingerprint()))
+            .with_fingerprint(definition.fingerprint())
             .filter_map(|version| versions.holder(version.id));
         match holders.find(|holder| holder.definition == definition) {
             Some(holder) => Ok(holder.into()),

@@ -57,7 +57,7 @@ impl Version {
             Term::text(&self.subject, &self.definition.schema),
             Term::Id(self.id),
             Term::Guid(self.guid()),
-            Term::Fingerprint(self.fingerprint),
+            Term::Fingerprint(self.fingerprint, self.id),
         ])
     }
 }
@@ -67,7 +67,8 @@ impl Version {
 pub(crate) enum Term {
     Id(i32),
     Guid(Uuid),
-    Fingerprint(Uuid),
+    /// A fingerprint, and the id of the version.
+    Fingerprint(Uuid, i32),
     RefersTo(String, i32),
     /// A hash of the subject and the schema's text.
     Text(Uuid),
@@ -129,6 +130,15 @@ impl Versions {
     pub(crate) fn with(&self, term: Term) -> impl Iterator<Item = &Version> {
         self.by_term
             .range((term.clone(), 0)..=(term, u64::MAX))
+            .map(|(_, version)| version.as_ref())
+    }
+
+    /// The versions with a fingerprint, by ascending id. An import can give a schema a second id, and compaction changes the
+    /// order of the log.
+    pub(crate) fn with_fingerprint(&self, fingerprint: Uuid) -> impl Iterator<Item = &Version> {
+        let term = |id| Term::Fingerprint(fingerprint, id);
+        self.by_term
+            .range((term(i32::MIN), 0)..=(term(i32::MAX), u64::MAX))
             .map(|(_, version)| version.as_ref())
     }
 

@@ -48,6 +48,18 @@ fn an_import_gets_a_used_or_retired_id_only_for_the_same_schema() {
 }
 
 #[test]
+fn a_schema_with_two_ids_gets_the_same_one_after_compaction() {
+    let mut registry = Registry::new();
+    registry.register("a", &primitive("int"));
+    registry.put("/mode/b", json!({"mode": "IMPORT"}));
+    registry.register("b", &with(primitive("int"), json!({"id": 7})));
+    // This writes the first record again, so compaction leaves it behind the second.
+    registry.ask("DELETE /subjects/a/versions/1");
+    registry.compact(0);
+    assert_eq!(registry.register("c", &primitive("int"))["id"], 1);
+}
+
+#[test]
 fn an_import_keeps_its_guid_unless_another_schema_has_it() {
     let mut registry = Registry::new();
     let guid = SchemaId::Guid([7; 16]);
