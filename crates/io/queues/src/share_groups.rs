@@ -144,7 +144,7 @@ impl ShareGroups {
                 }
                 let reset = self.state.reset(&key, state_epoch, *offset, marks).await;
                 // A reset that has timed out may still have been stored.
-                let forgotten = self.leaders.forget(&key).await;
+                let forgotten = self.leaders.forget(&key, state_epoch).await;
                 (*id, reset.and(forgotten))
             });
             results.extend(join_all(calls).await);
@@ -297,7 +297,7 @@ impl ShareGroups {
                     return Ok(());
                 }
                 self.state.delete(key, epoch).await?;
-                self.leaders.forget(key).await
+                self.leaders.forget(key, epoch.saturating_add(1)).await
             });
             join_all(calls).await.into_iter().collect::<Result<(), _>>()?;
         }

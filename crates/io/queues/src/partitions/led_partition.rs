@@ -97,6 +97,8 @@ pub(super) struct LedPartition {
 pub(super) struct LedState {
     /// `None` until it is loaded.
     pub(super) share: Option<SharePartition>,
+    /// The epoch of the stored state from which `share` was loaded.
+    pub(super) state_epoch: Option<i32>,
     pub(super) ending: Option<Ending>,
     pub(super) settings: GroupSettings,
     pub(super) leader_epoch: LeaderEpoch,
@@ -127,6 +129,7 @@ impl LedPartition {
     pub(super) fn new(key: SharePartitionKey, leader_epoch: LeaderEpoch, services: Arc<Services>) -> Self {
         let state = LedState {
             share: None,
+            state_epoch: None,
             ending: None,
             settings: services.settings(&key.group_id),
             leader_epoch,

@@ -113,6 +113,7 @@ impl LedPartition {
             delivery_count: batch.delivery_count,
         });
         let batches: Vec<StateBatch> = batches.collect();
+        self.lock().state_epoch = Some(epochs.state);
         self.on_loaded(tries.tenure, |rules| {
             SharePartition::load(stored.start_offset, &batches, rules)
         });

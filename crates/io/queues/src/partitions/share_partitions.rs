@@ -207,9 +207,12 @@ impl SharePartitions {
         }
     }
 
-    /// Forgets a share-partition whose stored state was altered or deleted, also if it is being loaded.
-    pub fn unload(&self, group: &str, id: TopicIdPartition) {
-        if let Some(led) = self.loaded.get(group, id) {
+    /// Forgets a share-partition whose stored state was altered or deleted, also if it is being loaded. It stays if it was
+    /// loaded from a state with `current_epoch` or a higher one.
+    pub fn unload(&self, group: &str, id: TopicIdPartition, current_epoch: Option<i32>) {
+        if let Some(led) = self.loaded.get(group, id)
+            && current_epoch.is_none_or(|current| led.lock().state_epoch < Some(current))
+        {
             led.unload();
         }
     }

@@ -6,9 +6,10 @@ use std::time::Duration;
 use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, ShareState};
 use coordinators::retry;
 use futures::future::BoxFuture;
+use metadata::levels::Level;
 use replicas::ReplicaManager;
-use rpc::proto::NoArguments;
 use rpc::proto::share_call::Call;
+use rpc::proto::{NoArguments, ShareCall};
 use share::{OrderDescription, RangeDescription, RecordState};
 use tokio::time::timeout;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicName};
@@ -154,19 +155,26 @@ impl ShareLeaders {
     /// Makes the leader drop the share-partition, so that it reads the state again. Call it after the state was reset or
     /// deleted. A partition without a leader needs nothing, because its next leader reads the state anyway.
     ///
+    /// The call may arrive after another attempt has succeeded and the members have returned. So the leader keeps a state
+    /// with `current_epoch` or a higher one. Dropping it would deliver the acquired records again without counting (SHR-3).
+    ///
     /// # Errors
     /// COORDINATOR_NOT_AVAILABLE if the leader doesn't answer.
-    pub(crate) async fn forget(&self, key: &SharePartitionKey) -> Result<(), ErrorCode> {
+    pub(crate) async fn forget(&self, key: &SharePartitionKey, current_epoch: i32) -> Result<(), ErrorCode> {
         let calls = &self.state.calls;
+        let current_state_epoch = (self.state.shared.image.load().level() >= Level::RECOVERY).then_some(current_epoch);
         let attempt = || async move {
             let topic = self.topic_of(key);
             let leader = topic.as_ref();
             let leader = leader.and_then(|topic| calls.leadership(topic.as_str(), key.partition.partition));
             // This broker may still hold the share-partition of an earlier leadership.
-            self.forget_here(key);
+            self.forget_here(key, current_state_epoch);
             match leader {
                 Some(leader) if leader.leader.is_some() && !calls.is_local(leader) => {
-                    let call = call_about(key, Call::Forget(NoArguments {}));
+                    let call = ShareCall {
+                        current_state_epoch,
+                        ..call_about(key, Call::Forget(NoArguments {}))
+                    };
                     calls.call(leader, call).await.ok().map(|_| Ok(()))
                 }
                 _ => Some(Ok(())),
@@ -221,8 +229,8 @@ impl ShareLeaders {
         self.partitions.load(&key.group_id, key.partition);
     }
 
-    pub(super) fn forget_here(&self, key: &SharePartitionKey) {
-        self.partitions.unload(&key.group_id, key.partition);
+    pub(super) fn forget_here(&self, key: &SharePartitionKey, current_epoch: Option<i32>) {
+        self.partitions.unload(&key.group_id, key.partition, current_epoch);
     }
 
     fn topic_of(&self, key: &SharePartitionKey) -> Option<TopicName> {

@@ -42,7 +42,7 @@ impl ShareLeaders {
                 return Ok(reply);
             }
             Call::Forget(_) => {
-                self.forget_here(&key);
+                self.forget_here(&key, call.current_state_epoch);
                 return Ok(reply);
             }
             Call::Load(_) => {

@@ -33,7 +33,11 @@ async fn next_delivery(queue: &Queue) -> (i64, u64) {
 
 /// The leader forgets who holds which record, as if it were killed.
 fn forget(queue: &Queue) {
-    queue.lone.context().share_partitions.unload(GROUP, key().partition);
+    queue
+        .lone
+        .context()
+        .share_partitions
+        .unload(GROUP, key().partition, None);
 }
 
 async fn tenures(queue: &Queue) -> Tenures {

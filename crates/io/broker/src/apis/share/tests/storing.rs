@@ -147,7 +147,7 @@ async fn a_leader_that_was_not_told_of_a_reset_is_fenced_by_its_write_or_finds_o
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_waiting_fetch_follows_a_reset_at_once() {
+async fn a_waiting_fetch_follows_a_reset_at_once_and_a_late_notice_of_it_changes_nothing() {
     let queue = Queue::at_latest().await;
     queue.produce(3).await;
     let (mut member, broker) = (queue.member("a"), queue.lone.context());
@@ -158,8 +158,14 @@ async fn a_waiting_fetch_follows_a_reset_at_once() {
         .reset(&key(), 2, Offset(1), StateMarks::default())
         .await
         .unwrap();
-    broker.share_partitions.unload(GROUP, key().partition);
+    broker.share_partitions.unload(GROUP, key().partition, Some(2));
     assert_eq!(at_once(waiting).await, [(1, 2, 1)]);
+
+    for (late_epoch, other) in [(1, "b"), (2, "c")] {
+        broker.share_partitions.unload(GROUP, key().partition, Some(late_epoch));
+        let request = queue.member(other).request(9);
+        assert_eq!(acquired(&queue.lone.ask(VERSION, &request).await), []);
+    }
 }
 
 #[tokio::test(start_paused = true)]
