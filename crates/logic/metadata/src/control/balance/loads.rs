@@ -110,6 +110,12 @@ impl Loads {
     pub(super) fn bytes(&self, id: TopicIdPartition, partition: &PartitionRegistration) -> Option<u64> {
         let loads = || partition.isr.iter().filter_map(|broker| self.brokers.get(broker));
         let named = loads().filter_map(|load| load.sizes.get(&id).copied()).max();
-        named.or_else(|| loads().map(|load| load.other_bytes).max())
+        named.or_else(|| {
+            // The reports may be older than their brokers' replicas. One that has left the ISR may then know the size.
+            let replicas = partition.replicas.iter();
+            let known = replicas.filter_map(|broker| self.replica_bytes(id, *broker));
+            let estimate = loads().map(|load| load.other_bytes).max()?;
+            Some(known.fold(estimate, u64::max))
+        })
     }
 }

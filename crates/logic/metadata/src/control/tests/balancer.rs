@@ -5,12 +5,14 @@ use types::{BrokerId, ErrorCode, TimestampMs};
 use super::balancer_cluster::{Balanced, call};
 use super::cluster::Cluster;
 use crate::balance::settings::BalancePolicy;
-use crate::control::{SMALL_MOVES_MAX, preview_balance};
+use crate::control::{Loads, SMALL_MOVES_MAX, preview_balance};
 use crate::image::MetadataImage;
 use crate::levels::{Level, Release};
 use crate::proto::BalanceAction::{Balance, Cancel, Cordon, Describe, Drain, Maintenance, Resume};
 use crate::proto::control_request::Request;
-use crate::proto::{BalanceCall, BalancerStep, ClusterLevel, MoveReason, RemoveTopic, UnregisterBrokerRequest};
+use crate::proto::{
+    BalanceCall, BalancerStep, ClusterLevel, LoadReport, MoveReason, RemoveTopic, ReplicaSize, UnregisterBrokerRequest,
+};
 use crate::record::uuid_bytes;
 
 const MINUTE: i64 = 60_000;
@@ -29,6 +31,29 @@ fn draining(brokers: i32, drained: &[i32]) -> Balanced {
 fn an_idle_balancer_reads_no_partition_and_sets_no_timer() {
     let round = Balanced::new(4, 8, &[1, 2]).round();
     assert_eq!((round.step, round.status, round.due_in_ms), (None, None, None));
+}
+
+#[test]
+fn a_replica_that_has_left_the_isr_gives_the_size_while_the_others_have_not_reported_it() {
+    let mut test = Balanced::new(3, 9, &[1, 2]);
+    let mut loads = Loads::default();
+    let sizes = test.ids.iter().map(|id| ReplicaSize {
+        topic_id: uuid_bytes(id.topic_id.0),
+        index: id.partition.0,
+        bytes: 100_000_000,
+    });
+    for (broker_id, sizes) in [(1, sizes.collect()), (2, Vec::new()), (3, Vec::new())] {
+        let report = LoadReport {
+            broker_id,
+            sizes,
+            ..LoadReport::default()
+        };
+        loads.set(&test.cluster.image, &report);
+    }
+    test.cluster.fence(1);
+    test.act(Drain, 1);
+    let round = test.look_with(&loads, |situation| situation.round());
+    assert_eq!(round.step.unwrap().starts.len(), 4);
 }
 
 #[test]

@@ -67,9 +67,14 @@ impl Balanced {
                 },
             );
         }
+        self.look_with(&loads, look)
+    }
+
+    pub(super) fn look_with<T>(&self, loads: &Loads, look: impl FnOnce(&Situation<'_>) -> T) -> T {
+        let image = &self.cluster.image;
         look(&Situation {
             image,
-            loads: &loads,
+            loads,
             dead_ms: &BTreeMap::from_iter(image.dead_brokers().map(|id| (id, self.dead_ms))),
             defaults: &self.cluster.defaults,
             now: self.cluster.now,
