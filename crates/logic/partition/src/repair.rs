@@ -58,6 +58,13 @@ impl CopyOffer {
         copy_is_clean && log_is_clean
     }
 
+    /// Whether this log goes on in the epoch that `other` has before the end. Both then have that leader's records up to
+    /// the end (FOL-1). No other comparison shows this if the epoch began inside the damage, where recovery can't see it.
+    #[must_use]
+    pub fn continues(&self, other: &Self) -> bool {
+        self.epoch_at_end != LeaderEpoch::NONE && self.epoch_at_end == other.epoch_before_end
+    }
+
     /// Checks whether the replica with this offer may take the records from offset `from` on from `other`.
     /// `is_leader` says whether that replica leads.
     ///
@@ -69,7 +76,7 @@ impl CopyOffer {
         // may still have other records there.
         let is_certain = [LeaderEpoch::NONE, self.epoch_before_end].contains(&self.epoch_at_end);
         let agree_before = (is_certain || is_leader) && agree(self.epoch_before_end, other.epoch_before_end);
-        if !agree(self.epoch_at_end, other.epoch_at_end) && !agree_before {
+        if !agree(self.epoch_at_end, other.epoch_at_end) && !agree_before && !self.continues(other) {
             Err(CopyRefusal::Diverged)
         } else if self.removal_horizon.max(other.removal_horizon) > from {
             Err(CopyRefusal::CompactedApart)
@@ -135,6 +142,8 @@ mod tests {
         for (own, other, expected) in [
             (offer(2, 2, 0), offer(2, -1, 10), Ok(())),
             (offer(2, 3, 0), offer(2, 2, 0), diverged),
+            (offer(2, 3, 0), offer(3, 5, 0), Ok(())),
+            (offer(2, 3, 0), offer(4, 5, 0), diverged),
             (offer(-1, 3, 10), offer(2, 3, 0), Ok(())),
             (offer(2, -1, 0), offer(1, -1, 0), diverged),
             (offer(-1, -1, 0), offer(-1, -1, 0), diverged),

@@ -343,9 +343,12 @@ impl<'a> Repair<'a> {
             return false;
         };
         // After an unclean election, the leader may have other records at these offsets (KEPT-1).
-        let own = self.partition.copy_offer(committed).epoch_before_end;
+        let own = self.partition.copy_offer(committed);
         let is_continued = |copy: &RecordsCopy| {
-            own == LeaderEpoch::NONE || copy.epoch_before_end == own.0 || copy.log_start_offset >= committed.0
+            let other = offer_of(copy);
+            [LeaderEpoch::NONE, other.epoch_before_end].contains(&own.epoch_before_end)
+                || own.continues(&other)
+                || copy.log_start_offset >= committed.0
         };
         let mut from = Offset(-1);
         while let Some(copy) = self
