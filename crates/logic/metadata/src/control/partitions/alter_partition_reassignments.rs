@@ -9,6 +9,7 @@ use thiserror::Error;
 use types::{PartitionIndex, TopicIdPartition};
 
 use crate::control::balance::pin_reassigned;
+use crate::control::partitions::elect_last_known::{eligible_last, is_waiting_for_reports};
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder, difference};
 use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
@@ -139,8 +140,11 @@ fn reassign(
 }
 
 /// Whether `replicas` has no replica that could be elected. Candidates come from the first non-empty set of ISR, ELR
-/// and last known ELR.
+/// and last known ELR. In the last, the replica that was eligible last may have records that the others lack.
 fn removes_every_electable(partition: &PartitionRegistration, replicas: &[types::BrokerId]) -> bool {
+    if let Some(last) = eligible_last(partition).filter(|_| is_waiting_for_reports(partition)) {
+        return !replicas.contains(&last);
+    }
     let may_lead = [&partition.isr, &partition.elr, &partition.last_known_elr];
     let may_lead = may_lead.into_iter().find(|members| !members.is_empty());
     may_lead.is_some_and(|members| !members.iter().any(|member| replicas.contains(member)))

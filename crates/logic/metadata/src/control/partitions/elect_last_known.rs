@@ -116,7 +116,7 @@ fn farthest(
 }
 
 /// A replica joins the last known ELR at its front. After an undelete or a rescue, the list only names the holders of logs.
-fn eligible_last(partition: &PartitionRegistration) -> Option<BrokerId> {
+pub(super) fn eligible_last(partition: &PartitionRegistration) -> Option<BrokerId> {
     let first = partition.last_known_elr.first().copied();
     first.filter(|_| partition.leader_epoch != partition.undelete_epoch)
 }

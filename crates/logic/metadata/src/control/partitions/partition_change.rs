@@ -24,7 +24,7 @@
 
 use types::{BrokerId, TopicIdPartition};
 
-use crate::control::ControlDefaults;
+use crate::control::{ControlDefaults, is_waiting_for_reports};
 use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration, numbers};
 use crate::proto::{BrokerIds, MetadataRecord, PartitionChange};
 use crate::record::uuid_bytes;
@@ -291,9 +291,9 @@ impl<'a> PartitionChangeBuilder<'a> {
     ) -> Option<MetadataRecord> {
         let now = self.partition;
         // Removing a replica raises the leader epoch, so that the removed replica can't keep fetching with the current
-        // leader epoch.
+        // leader epoch. While the logs are compared, the epoch must show whether there was a leader (`eligible_last`).
         let removes_replicas = now.replicas.iter().any(|replica| !self.replicas.contains(replica));
-        let new_leadership = leader != now.leader || removes_replicas;
+        let new_leadership = leader != now.leader || (removes_replicas && !is_waiting_for_reports(now));
         let recovering_now = now.recovery == LeaderRecovery::Recovering;
         let change = PartitionChange {
             topic_id: uuid_bytes(self.id.topic_id.0),

@@ -143,3 +143,19 @@ fn an_expired_log_leads_only_if_it_was_eligible_last_and_ends_later() {
         assert_eq!(cluster.state(id).0, leader, "{reports:?}");
     }
 }
+
+#[test]
+fn a_cancellation_does_not_remove_the_replica_that_was_eligible_last() {
+    let mut cluster = Cluster::with_brokers(4, 2);
+    let id = cluster.topic("t", &[1, 2]);
+    assert_eq!(cluster.reassign("t", Some(&[1, 3, 4])), ErrorCode::None);
+    cluster.propose(id, &[1, 2, 3]);
+    for broker in [1, 2, 3] {
+        cluster.fence(broker);
+    }
+    for broker in [1, 2, 3] {
+        cluster.start(broker, true);
+    }
+    assert_eq!(cluster.state(id), (-1, vec![], vec![], vec![3, 2, 1]));
+    assert_eq!(cluster.reassign("t", None), ErrorCode::InvalidReplicaAssignment);
+}

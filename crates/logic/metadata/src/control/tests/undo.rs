@@ -419,3 +419,19 @@ fn kept_topics_give_way_on_a_disk_above_80_percent() {
     assert_eq!(discarded(100, &[('a', 5), ('b', 500)]), "b");
     assert_eq!(discarded(0, &[('a', 0), ('b', 1)]), "ab");
 }
+
+#[test]
+fn a_cancelled_reassignment_does_not_favour_an_expired_log_after_an_undelete() {
+    let mut cluster = Cluster::with_brokers(4, 2);
+    cluster.topic("t", &[1, 2, 3]);
+    assert_eq!(cluster.reassign("t", Some(&[1, 2, 4])), ErrorCode::None);
+    let kept = cluster.delete("t").unwrap();
+    assert_eq!(cluster.undelete(&request(&kept, &[])), ErrorCode::None);
+    let id = TopicIdPartition {
+        topic_id: cluster.image.topic("t").unwrap().id,
+        partition: types::PartitionIndex(0),
+    };
+    assert_eq!(cluster.reassign("t", None), ErrorCode::None);
+    assert!(cluster.report(id, &[(1, -1, 68), (2, 0, 9), (3, 0, 4)]));
+    assert_eq!(cluster.state(id).0, 2);
+}
