@@ -192,6 +192,14 @@ fn only_commits_from_before_an_adoption_are_replaced_whatever_the_clocks_say() {
 }
 
 #[test]
+fn a_commit_of_no_offset_is_complete_only_if_the_source_has_none_either() {
+    let shell = &mut mirrored();
+    commit(shell, -1);
+    assert_eq!(copy(shell, -1, 90).0, Complete);
+    assert_eq!(copy(shell, 0, 90).0, CommittedLower);
+}
+
+#[test]
 fn members_keep_their_offset_unless_it_is_from_before_an_adoption() {
     let shell = &mut mirrored();
     copy(shell, 50, 90);

@@ -77,6 +77,7 @@ impl CopyOutcome {
     pub(crate) fn of_own(held: Offset, source: Offset, is_read: bool) -> Self {
         match held.cmp(&source.max(Offset::ZERO)) {
             Ordering::Equal => Self::Complete,
+            _ if held == source => Self::Complete,
             _ if is_read => Self::Moved,
             Ordering::Less => Self::CommittedLower,
             Ordering::Greater => Self::CommittedHigher,
