@@ -68,11 +68,17 @@ impl Sites<'_> {
                 .id(site, place)
                 .and_then(|id| Some(self.image(site).partition(id)?.replicas.clone()));
             let nodes = BTreeSet::from_iter(nodes.iter().flatten().map(|node| node.0));
-            readers.extend(
-                nodes
+            for node in nodes {
+                // A follower starts after its leader if that was elected before it learned of a deletion.
+                let id = self.id(site, place);
+                let mut replicas = self.worlds[site]
+                    .views()
                     .into_iter()
-                    .map(|node| self.actor(site).read_replica(node, place, Offset::ZERO..end)),
-            );
+                    .flat_map(|view| view.replicas.into_values());
+                let follower = replicas.find(|it| it.node == node && Some(it.id) == id && !it.is_leader);
+                let from = follower.map_or(Offset::ZERO, |it| it.log_start);
+                readers.push(self.actor(site).read_replica(node, place, from..end));
+            }
         }
         self.perform(site, |_| futures::future::join_all(readers)).map(drop)
     }

@@ -161,6 +161,13 @@ impl World {
             self.bursts(&WRITES, |world| world.tiering.journal.lock().next_value)?;
         }
         self.calm_down()?;
+        // While the bucket denied having the points with the acceptance, their maker may have continued an earlier one.
+        if ["unclean election", "bucket with 404"]
+            .iter()
+            .all(|kind| self.faults.contains_key(kind))
+        {
+            self.accept_loss()?;
+        }
         let is_swept = |world: &Self| !world.tiering.store.lock().objects.contains_key(&orphan);
         for _ in 0..12 {
             self.jump_clocks(KEEP_MS * 2 / 5);

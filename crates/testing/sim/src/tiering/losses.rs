@@ -81,7 +81,7 @@ impl World {
     }
 
     /// The operator gives up the lost records, so that points are complete again (POINT-3).
-    fn accept_loss(&mut self) -> Outcome {
+    pub(super) fn accept_loss(&mut self) -> Outcome {
         if !self.tiering.plan.copies {
             return Ok(());
         }
@@ -200,6 +200,9 @@ impl World {
             self.invariants
                 .allow_truncation(*id, end_in(&point, *id), LeaderEpoch::NONE);
         }
+        // An internal topic that is younger than the point is created again, with another id.
+        let is_gone = |topic: &str, id| topic.starts_with('_') && point.partition(id).is_none();
+        self.tiering.ids.retain(|(topic, _), id| !is_gone(topic, *id));
         self.forget_responses();
         self.tiering.seen.tiered.clear();
         self.tiering.seen.versions.clear();
