@@ -39,12 +39,12 @@ class Meter:
         self.steps: list[Step] = []
 
     @contextmanager
-    def total(self, name: str) -> Iterator[None]:
-        """Work that may grow with the size."""
+    def total(self, name: str, postponed_s: float = 0) -> Iterator[None]:
+        """Work that may grow with the size. The nodes may begin a part of it up to `postponed_s` after the block."""
         self._wait_until_idle()
         before = self._begin()
         yield
-        self._end_total(name, before, TOTAL)
+        self._end_total(name, before, TOTAL, postponed_s)
 
     def start(self, name: str, until: Callable[[], object], limits: dict[str, Limit] = TOTAL) -> None:
         """Starts the stopped nodes, and measures the new processes until the condition holds."""
@@ -94,9 +94,10 @@ class Meter:
     def note_time(self, name: str, milliseconds: float) -> None:
         self.steps.append(Step(name, {TIME: milliseconds}, {}))
 
-    def _end_total(self, name: str, before: dict[str, float], limits: dict[str, Limit]) -> None:
+    def _end_total(self, name: str, before: dict[str, float], limits: dict[str, Limit], postponed_s: float = 0) -> None:
         ended = self._reading()[TIME]
         # Work that the nodes postpone, such as syncs, is part of the cost.
+        time.sleep(postponed_s)
         self._wait_until_idle()
         after = self._reading() | {TIME: ended}
         self.steps.append(Step(name, after | {column: after[column] - before[column] for column in (CPU, READ, TIME)}, limits))

@@ -10,6 +10,8 @@ from messages import metadata
 TOPIC = "first"
 IN_A_REQUEST = 20
 CHANGES = 10
+# A broker syncs the logs of deleted topics in rounds with this interval. The usual size is done before the first round.
+KEPT_ROUND_S = 1
 
 
 def _start(cluster: Cluster) -> None:
@@ -46,7 +48,7 @@ def topics(cluster: Cluster, meter: Meter, size: int) -> None:
 
 def kept_topics(cluster: Cluster, meter: Meter, size: int) -> None:
     _start(cluster)
-    with meter.total("create, write and delete"):
+    with meter.total("create, write and delete", KEPT_ROUND_S):
         for names in chunks((f"topic.{number}" for number in range(size)), IN_A_REQUEST):
             _create_and_write(cluster, names)
             cluster.ask(delete_topics(names))
