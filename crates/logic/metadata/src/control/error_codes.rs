@@ -53,7 +53,7 @@ impl ReassignmentError {
         match self {
             Self::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
             Self::NotInProgress => ErrorCode::NoReassignmentInProgress,
-            Self::Assignment(_) | Self::NoneInSync => ErrorCode::InvalidReplicaAssignment,
+            Self::Assignment(_) | Self::NoneInSync | Self::EligibleLast(_) => ErrorCode::InvalidReplicaAssignment,
             Self::Budget(_) => ErrorCode::PolicyViolation,
             Self::OtherReplicationFactor { .. } => ErrorCode::InvalidReplicationFactor,
             Self::Duplicate => ErrorCode::InvalidRequest,

@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 
 use thiserror::Error;
-use types::{PartitionIndex, TopicIdPartition};
+use types::{BrokerId, PartitionIndex, TopicIdPartition};
 
 use crate::control::balance::pin_reassigned;
-use crate::control::partitions::elect_last_known::{eligible_last, is_waiting_for_reports};
+use crate::control::partitions::elect_last_known::eligible_last;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder, difference};
 use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
@@ -38,6 +38,12 @@ pub enum ReassignmentError {
     /// None of the replicas that would remain is in sync.
     #[error("the change would leave the partition without a replica that is in sync or eligible to become leader")]
     NoneInSync,
+    /// The partition waits for a comparison of its logs, which needs this replica.
+    #[error(
+        "the partition has no leader, and broker {0} may have records that the other replicas lack. \
+         Start the partition's brokers first, or accept a loss with an unclean election"
+    )]
+    EligibleLast(BrokerId),
     /// The number of replicas would change, which the request forbids (KIP-860).
     #[error("the replication factor would change from {from} to {to}, but the request doesn't allow that")]
     OtherReplicationFactor {
@@ -131,6 +137,9 @@ fn reassign(
     if removes_every_electable(partition, &replicas) {
         return Err(ReassignmentError::NoneInSync);
     }
+    if let Some(broker) = eligible_last(image, id, context.defaults).find(|broker| !replicas.contains(broker)) {
+        return Err(ReassignmentError::EligibleLast(broker));
+    }
     let added = difference(&replicas, &partition.replicas);
     check_accepted(image, &added)?;
     budget.take_replicas(image, &[added], context.defaults)?;
@@ -140,11 +149,8 @@ fn reassign(
 }
 
 /// Whether `replicas` has no replica that could be elected. Candidates come from the first non-empty set of ISR, ELR
-/// and last known ELR. In the last, the replica that was eligible last may have records that the others lack.
-fn removes_every_electable(partition: &PartitionRegistration, replicas: &[types::BrokerId]) -> bool {
-    if let Some(last) = eligible_last(partition).filter(|_| is_waiting_for_reports(partition)) {
-        return !replicas.contains(&last);
-    }
+/// and last known ELR.
+fn removes_every_electable(partition: &PartitionRegistration, replicas: &[BrokerId]) -> bool {
     let may_lead = [&partition.isr, &partition.elr, &partition.last_known_elr];
     let may_lead = may_lead.into_iter().find(|members| !members.is_empty());
     may_lead.is_some_and(|members| !members.iter().any(|member| replicas.contains(member)))

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use types::{BrokerEpoch, BrokerId, LeaderEpoch, TopicIdPartition};
 
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
-use crate::control::{ControlContext, Decision};
+use crate::control::{ControlContext, ControlDefaults, Decision};
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::proto::{ElectLastKnownRequest, ElectLastKnownResponse, LastKnownItem, LogEndReport};
 
@@ -43,7 +43,7 @@ pub fn elect_last_known(
         };
         let leader = image
             .partition(id)
-            .and_then(|partition| farthest(image, id, partition, item));
+            .and_then(|partition| farthest(image, id, partition, item, context.defaults));
         let record = leader.and_then(|leader| {
             let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
             builder.election(Election::LastKnown(leader)).build()
@@ -66,6 +66,7 @@ fn farthest(
     partition_id: TopicIdPartition,
     partition: &PartitionRegistration,
     item: &LastKnownItem,
+    defaults: &ControlDefaults,
 ) -> Option<BrokerId> {
     if !is_waiting_for_reports(partition) {
         return None;
@@ -107,16 +108,31 @@ fn farthest(
             (is_plausible, report.last_epoch, report.log_end_offset)
         })?;
     // A log whose records have all expired has no epoch. If it ends later, the other logs have only deleted records, and would
-    // use offsets again that consumers have passed. That is certain only for the replica that was eligible last, because any
-    // other one may have missed an unclean election.
-    let expired = eligible_last(partition)
-        .and_then(|member| reports.get(&member))
+    // use offsets again that consumers have passed. That is certain only for a replica that was eligible last, because any
+    // other one may have missed an unclean election. A log that ends at 0 may be on a new disk, so the next one counts.
+    let expired = eligible_last(image, partition_id, defaults)
+        .filter_map(|member| reports.get(&member))
+        .find(|report| report.log_end_offset > 0)
         .filter(|report| report.last_epoch == LeaderEpoch::NONE.0 && report.log_end_offset > longest.log_end_offset);
     Some(BrokerId(expired.unwrap_or(longest).broker_id))
 }
 
-/// A replica joins the last known ELR at its front. After an undelete or a rescue, the list only names the holders of logs.
-pub(super) fn eligible_last(partition: &PartitionRegistration) -> Option<BrokerId> {
-    let first = partition.last_known_elr.first().copied();
-    first.filter(|_| partition.leader_epoch != partition.undelete_epoch)
+/// The replicas that were eligible last, the latest first, if the partition waits for reports.
+///
+/// A replica joins the last known ELR at its front, and those of META-12 at its end. If records were committed since the last
+/// unclean election, at least `min.insync.replicas` have joined at the front (META-5). After an undelete or a rescue, the list
+/// only names the holders of logs.
+pub(super) fn eligible_last(
+    image: &MetadataImage,
+    id: TopicIdPartition,
+    defaults: &ControlDefaults,
+) -> impl Iterator<Item = BrokerId> {
+    let min_isr = image.topic_by_id(id.topic_id).map_or(0, |topic| {
+        image.min_insync_replicas(&topic.name, defaults.min_insync_replicas)
+    });
+    image
+        .partition(id)
+        .filter(|partition| is_waiting_for_reports(partition) && partition.leader_epoch != partition.undelete_epoch)
+        .into_iter()
+        .flat_map(move |partition| partition.last_known_elr.iter().copied().take(min_isr))
 }

@@ -129,6 +129,10 @@ fn an_expired_log_leads_only_if_it_was_eligible_last_and_ends_later() {
         ([(1, -1, 44), (2, -1, 44), (3, 0, 44)], 3),
         ([(1, -1, 0), (2, 0, 44), (3, 0, 40)], 2),
         ([(1, 1, 50), (2, 1, 40), (3, -1, 68)], 1),
+        // If broker 1 has lost its disk, broker 2 takes its place, because the min ISR is 2.
+        ([(1, -1, 0), (2, -1, 68), (3, 0, 44)], 2),
+        ([(1, -1, 0), (2, 1, 40), (3, -1, 68)], 2),
+        ([(1, -1, 0), (2, -1, 0), (3, 0, 44)], 3),
     ] {
         let mut cluster = Cluster::with_brokers(3, 2);
         let id = cluster.topic("t", &[3, 2, 1]);
