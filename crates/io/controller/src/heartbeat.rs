@@ -158,11 +158,9 @@ impl Controller {
             .broker(broker)
             .filter(|registration| registration.epoch == epoch)
             .cloned()?;
-        if !heartbeat.log_ends.is_empty() {
-            let reports = self.log_ends.gather(&self.image(), broker, epoch, &heartbeat.log_ends);
-            if !reports.partitions.is_empty() {
-                let _ = self.submit(Request::ElectLastKnown(reports)).await;
-            }
+        let reports = self.log_ends.gather(&self.image(), broker, epoch, &heartbeat.log_ends);
+        if !reports.partitions.is_empty() {
+            let _ = self.submit(Request::ElectLastKnown(reports)).await;
         }
         self.submit_failed_replicas(&registration, &heartbeat).await;
         self.submit_full_replicas(&registration, &heartbeat).await;

@@ -231,6 +231,11 @@ impl ControllerService for Controller {
             let members = status.voters.iter().chain(&status.learners);
             change.controller_ids = members.map(|member| member.node_id.0).collect();
         }
+        if let Some(Request::ElectLeaders(election)) = &mut request.request
+            && election.unclean
+        {
+            election.log_ends = self.log_ends_for(election).await;
+        }
         let outcome = match self.submit(request).await {
             Ok(mut response) => {
                 if let Some(call) = &balance {

@@ -168,7 +168,7 @@ impl World {
                 let elect = ElectLeadersRequest {
                     unclean: false,
                     all: true,
-                    topics: Vec::new(),
+                    ..Default::default()
                 };
                 Ok(self.decide(Request::ElectLeaders(elect), false)?.1)
             }

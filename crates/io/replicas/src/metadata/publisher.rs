@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use metadata::control::is_waiting_for_reports;
 use metadata::proto::{MetadataRecord, ReplicaLogEnd};
 use metadata::{ImageDelta, MetadataImage, ReplayError};
 use parking_lot::Mutex;
@@ -171,21 +170,19 @@ impl MetadataPublisher {
         }
     }
 
-    /// Log end offsets of this broker's replicas for partitions without an eligible leader. The list is nearly always
-    /// empty.
+    /// Log end offsets of this broker's replicas for partitions without a leader. The list is nearly always empty.
     ///
-    /// When every member of the last known ELR has reported, the controller elects the replica with the longest log.
+    /// The controller compares them if no eligible replica is left, or if an operator asks for an unclean election.
     #[must_use]
     pub fn log_end_reports(&self) -> Vec<ReplicaLogEnd> {
         let image = self.shared.image.load();
         let waiting = image.leaderless_partitions().filter(|id| {
-            image.partition(*id).is_some_and(|partition| {
-                is_waiting_for_reports(partition) && partition.last_known_elr.contains(&self.shared.local)
-            })
+            let partition = image.partition(*id);
+            partition.is_some_and(|partition| partition.replicas.contains(&self.shared.local))
         });
         let due = next_to_report(waiting.collect(), &mut self.last_reported.lock());
         let ends = due.into_iter().filter_map(|id| {
-            let (last_epoch, log_end) = self.replicas.partition(id)?.log_end();
+            let (last_epoch, log_end) = self.replicas.partition(id)?.try_log_end()?;
             Some(ReplicaLogEnd {
                 partition: Some(id.into()),
                 last_epoch: last_epoch.0,

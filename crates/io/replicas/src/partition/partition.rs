@@ -344,11 +344,12 @@ impl Partition {
     /// The epoch of the last record ([`LeaderEpoch::NONE`] in an empty log) and the log end offset.
     #[must_use]
     pub fn log_end(&self) -> (LeaderEpoch, Offset) {
-        let state = self.lock();
-        (
-            state.log.latest_epoch().unwrap_or(LeaderEpoch::NONE),
-            state.log.log_end_offset(),
-        )
+        end_of(&self.lock().log)
+    }
+
+    /// [`Self::log_end`] for a heartbeat, which must not wait for a disk. `None` if the log is busy.
+    pub(crate) fn try_log_end(&self) -> Option<(LeaderEpoch, Offset)> {
+        Some(end_of(&self.try_lock_for(Duration::ZERO)?.log))
     }
 
     /// On the leader: proposes to remove lagging replicas from the ISR and to add eligible ones.
@@ -489,4 +490,8 @@ impl State {
         }
         wakes
     }
+}
+
+fn end_of(log: &Log) -> (LeaderEpoch, Offset) {
+    (log.latest_epoch().unwrap_or(LeaderEpoch::NONE), log.log_end_offset())
 }

@@ -1,5 +1,5 @@
-//! ElectLeaders (43, KIP-460): elects the preferred leaders. An unclean election may choose any live replica if no
-//! eligible one is left.
+//! ElectLeaders (43, KIP-460): elects the preferred leaders. If no eligible replica is left, an unclean election
+//! chooses the running one with the longest log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,6 +57,7 @@ fn to_control_request(body: &ElectLeadersRequest, version: i16) -> proto::ElectL
         unclean: version >= FIRST_VERSION_WITH_TYPE && body.election_type == UNCLEAN,
         all: body.topic_partitions.is_none(),
         topics: topics.collect(),
+        log_ends: Vec::new(),
     }
 }
 

@@ -9,7 +9,7 @@ use thiserror::Error;
 use types::{BrokerId, PartitionIndex, TopicIdPartition};
 
 use crate::control::balance::pin_reassigned;
-use crate::control::partitions::elect_last_known::eligible_last;
+use crate::control::partitions::elect_last_known::{eligible_last, is_waiting_for_reports};
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder, difference};
 use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
@@ -137,7 +137,9 @@ fn reassign(
     if removes_every_electable(partition, &replicas) {
         return Err(ReassignmentError::NoneInSync);
     }
-    if let Some(broker) = eligible_last(image, id, context.defaults).find(|broker| !replicas.contains(broker)) {
+    if is_waiting_for_reports(partition)
+        && let Some(broker) = eligible_last(image, id, context.defaults).find(|broker| !replicas.contains(broker))
+    {
         return Err(ReassignmentError::EligibleLast(broker));
     }
     let added = difference(&replicas, &partition.replicas);

@@ -4,7 +4,7 @@
 //!
 //! *Every* member must have registered again and reported its log end. A missing member could be the only replica that
 //! holds some acknowledged records. Until all members have reported, the partition has no leader, unless an operator
-//! starts an unclean election.
+//! starts an unclean election. That election compares the logs that are available.
 
 use std::collections::BTreeMap;
 
@@ -71,6 +71,30 @@ fn farthest(
     if !is_waiting_for_reports(partition) {
         return None;
     }
+    let mut reports = current_reports(image, partition_id, &item.reports);
+    reports.retain(|broker, _| partition.last_known_elr.contains(broker));
+    if !partition.last_known_elr.iter().all(|it| reports.contains_key(it)) {
+        return None;
+    }
+    longest_of(image, partition_id, &reports, defaults)
+}
+
+/// The active replica that has reported the longest log, whether or not the others have reported.
+pub(super) fn longest_reported(
+    image: &MetadataImage,
+    id: TopicIdPartition,
+    reports: &[LogEndReport],
+    defaults: &ControlDefaults,
+) -> Option<BrokerId> {
+    longest_of(image, id, &current_reports(image, id, reports), defaults)
+}
+
+/// The reports of replicas that could lead now.
+fn current_reports<'a>(
+    image: &MetadataImage,
+    partition_id: TopicIdPartition,
+    reports: &'a [LogEndReport],
+) -> BTreeMap<BrokerId, &'a LogEndReport> {
     let current = |report: &&LogEndReport| {
         let id = BrokerId(report.broker_id);
         // The replica's log directory may have failed since the report.
@@ -80,26 +104,23 @@ fn farthest(
                 .broker(id)
                 .is_some_and(|broker| broker.epoch == BrokerEpoch(report.broker_epoch))
     };
-    let reports: BTreeMap<BrokerId, &LogEndReport> = item
-        .reports
+    reports
         .iter()
         .filter(current)
         .map(|report| (BrokerId(report.broker_id), report))
-        .collect();
-    let complete = partition
-        .last_known_elr
-        .iter()
-        .all(|member| reports.contains_key(member));
-    if !complete {
-        return None;
-    }
+        .collect()
+}
+
+fn longest_of(
+    image: &MetadataImage,
+    partition_id: TopicIdPartition,
+    reports: &BTreeMap<BrokerId, &LogEndReport>,
+    defaults: &ControlDefaults,
+) -> Option<BrokerId> {
+    let partition = image.partition(partition_id)?;
     // If several logs are equally long, the first replica in assignment order wins. `max_by_key` returns the last
     // maximum, so the order is reversed.
-    let members = partition
-        .replicas
-        .iter()
-        .rev()
-        .filter(|replica| partition.last_known_elr.contains(replica));
+    let members = partition.replicas.iter().rev();
     let longest = members
         .filter_map(|member| reports.get(member))
         // An epoch that the partition has never had comes from a damaged batch, whose CRC doesn't cover it.
@@ -117,7 +138,7 @@ fn farthest(
     Some(BrokerId(expired.unwrap_or(longest).broker_id))
 }
 
-/// The replicas that were eligible last, the latest first, if the partition waits for reports.
+/// The members of the last known ELR that were eligible last, the latest first.
 ///
 /// A replica joins the last known ELR at its front, and those of META-12 at its end. If records were committed since the last
 /// unclean election, at least `min.insync.replicas` have joined at the front (META-5). After an undelete or a rescue, the list
@@ -132,7 +153,7 @@ pub(super) fn eligible_last(
     });
     image
         .partition(id)
-        .filter(|partition| is_waiting_for_reports(partition) && partition.leader_epoch != partition.undelete_epoch)
+        .filter(|partition| partition.leader_epoch != partition.undelete_epoch)
         .into_iter()
         .flat_map(move |partition| partition.last_known_elr.iter().copied().take(min_isr))
 }

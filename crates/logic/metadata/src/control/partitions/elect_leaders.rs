@@ -1,15 +1,16 @@
 //! Runs the leader elections that an operator requests (KIP-460): preferred elections, or unclean ones for partitions
 //! without eligible replicas.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
 use types::{PartitionIndex, TopicIdPartition};
 
+use crate::control::partitions::elect_last_known::longest_reported;
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, Decision, after};
 use crate::image::MetadataImage;
-use crate::proto::{ElectLeadersRequest, ElectLeadersResponse, ElectLeadersResult, MetadataRecord};
+use crate::proto::{ElectLeadersRequest, ElectLeadersResponse, ElectLeadersResult, LogEndReport, MetadataRecord};
 
 /// Why a partition got no new leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -41,15 +42,19 @@ pub fn elect_leaders(
     let mut records = Vec::new();
     let mut partitions = Vec::new();
     let mut seen = BTreeSet::new();
+    let log_ends: BTreeMap<TopicIdPartition, &[LogEndReport]> = request
+        .log_ends
+        .iter()
+        .filter_map(|item| Some((item.partition.as_ref()?.try_into().ok()?, item.reports.as_slice())))
+        .collect();
     for (name, partition) in requested(image, request) {
-        let id = image.topic(&name).map(|topic| TopicIdPartition {
-            topic_id: topic.id,
-            partition,
-        });
-        let decided = match id {
+        let decided = match id_of(image, &name, partition) {
             None => Err(ElectLeadersError::UnknownPartition),
             Some(id) if !seen.insert(id) => Err(ElectLeadersError::ElectionNotNeeded),
-            Some(id) => elect(image, id, request.unclean, context),
+            Some(id) => {
+                let reports = log_ends.get(&id).copied().unwrap_or_default();
+                elect(image, id, request.unclean, reports, context)
+            }
         };
         if request.all && decided.as_ref().err() == Some(&ElectLeadersError::ElectionNotNeeded) {
             continue;
@@ -67,6 +72,23 @@ pub fn elect_leaders(
         records,
         response: ElectLeadersResponse { partitions },
     }
+}
+
+/// The requested partitions that have no leader.
+#[must_use]
+pub fn leaderless_of(image: &MetadataImage, request: &ElectLeadersRequest) -> Vec<TopicIdPartition> {
+    if request.all {
+        return image.leaderless_partitions().collect();
+    }
+    let named = requested(image, request).into_iter();
+    let ids = named.filter_map(|(name, partition)| id_of(image, &name, partition));
+    ids.filter(|id| image.partition(*id).is_some_and(|it| it.leader.is_none()))
+        .collect()
+}
+
+fn id_of(image: &MetadataImage, name: &str, partition: PartitionIndex) -> Option<TopicIdPartition> {
+    let topic_id = image.topic(name)?.id;
+    Some(TopicIdPartition { topic_id, partition })
 }
 
 fn requested(image: &MetadataImage, request: &ElectLeadersRequest) -> Vec<(String, PartitionIndex)> {
@@ -91,6 +113,7 @@ fn elect(
     image: &MetadataImage,
     id: TopicIdPartition,
     unclean: bool,
+    reports: &[LogEndReport],
     context: &ControlContext<'_>,
 ) -> Result<MetadataRecord, ElectLeadersError> {
     let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)
@@ -99,7 +122,9 @@ fn elect(
     let (has_it, election, unavailable) = if unclean {
         (
             partition.leader.is_some(),
-            Election::Unclean,
+            Election::Unclean {
+                longest: longest_reported(image, id, reports, context.defaults),
+            },
             ElectLeadersError::EligibleLeadersNotAvailable,
         )
     } else {

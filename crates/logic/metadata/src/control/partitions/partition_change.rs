@@ -142,7 +142,10 @@ pub(crate) enum Election {
     Preferred,
     /// Like `Online`, but elects any active replica if no member of the ISR or ELR can be elected. This can lose
     /// acknowledged records.
-    Unclean,
+    Unclean {
+        /// The active replica with the longest log, if that is known. It is preferred to the others.
+        longest: Option<BrokerId>,
+    },
     /// Elects this replica, which has the longest log in the last known ELR. This can lose acknowledged records.
     LastKnown(BrokerId),
 }
@@ -186,7 +189,11 @@ impl<'a> PartitionChangeBuilder<'a> {
             partition,
             liveness,
             min_isr: image.min_insync_replicas(&topic.name, defaults.min_insync_replicas),
-            election: if unclean { Election::Unclean } else { Election::Online },
+            election: if unclean {
+                Election::Unclean { longest: None }
+            } else {
+                Election::Online
+            },
             unclean_shutdown: None,
             recovered: false,
             refused: false,
@@ -406,8 +413,8 @@ impl<'a> PartitionChangeBuilder<'a> {
             return elected;
         }
         let alive = |id: &BrokerId| self.liveness.may_be_elected(self.id, *id);
-        if self.election == Election::Unclean
-            && let Some(leader) = self.with_room_first().find(alive)
+        if let Election::Unclean { longest } = self.election
+            && let Some(leader) = longest.into_iter().chain(self.with_room_first()).find(alive)
         {
             return Elected::Uncleanly(leader);
         }

@@ -296,6 +296,10 @@ impl Cluster {
     }
 
     pub(crate) fn elect(&mut self, name: &str, unclean: bool) -> ErrorCode {
+        self.elect_with(name, unclean, Vec::new())
+    }
+
+    pub(crate) fn elect_with(&mut self, name: &str, unclean: bool, log_ends: Vec<proto::LastKnownItem>) -> ErrorCode {
         let topics = vec![proto::TopicPartitions {
             name: name.to_owned(),
             partitions: vec![0],
@@ -304,6 +308,7 @@ impl Cluster {
             unclean,
             all: false,
             topics,
+            log_ends,
         };
         match self.request(Request::ElectLeaders(request)).response {
             Some(Response::ElectLeaders(answer)) => code(answer.partitions[0].error_code),
@@ -382,21 +387,27 @@ impl Cluster {
     /// Sends the log ends of several replicas to the controller, each as `(broker, last leader epoch, log end offset)`.
     /// Each report carries the broker's current epoch. Returns whether a leader was elected.
     pub(crate) fn report(&mut self, id: TopicIdPartition, reports: &[(i32, i32, i64)]) -> bool {
+        let partitions = self.log_ends(id, reports);
+        match self
+            .request(Request::ElectLastKnown(proto::ElectLastKnownRequest { partitions }))
+            .response
+        {
+            Some(Response::ElectLastKnown(answer)) => !answer.elected.is_empty(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    pub(crate) fn log_ends(&self, id: TopicIdPartition, reports: &[(i32, i32, i64)]) -> Vec<proto::LastKnownItem> {
         let report = |(broker, last_epoch, log_end_offset): &(i32, i32, i64)| proto::LogEndReport {
             broker_id: *broker,
             broker_epoch: self.epoch(*broker),
             last_epoch: *last_epoch,
             log_end_offset: *log_end_offset,
         };
-        let item = proto::LastKnownItem {
+        vec![proto::LastKnownItem {
             partition: Some(id.into()),
             reports: reports.iter().map(report).collect(),
-        };
-        let request = proto::ElectLastKnownRequest { partitions: vec![item] };
-        match self.request(Request::ElectLastKnown(request)).response {
-            Some(Response::ElectLastKnown(answer)) => !answer.elected.is_empty(),
-            other => panic!("{other:?}"),
-        }
+        }]
     }
 
     pub(crate) fn partition(&self, id: TopicIdPartition) -> &PartitionRegistration {

@@ -77,6 +77,33 @@ fn an_operator_can_start_an_unclean_election_which_is_marked() {
 }
 
 #[test]
+fn an_unclean_election_prefers_the_longest_log_that_is_available() {
+    // Broker 1 is gone, broker 2 was eligible, and broker 3 comes first in the assignment.
+    for (reports, leader) in [
+        (&[(2, 0, 50), (3, 0, 44)][..], 2),
+        (&[(2, 0, 0), (3, 0, 44)], 3),
+        (&[(2, 1, 40), (3, 0, 44)], 2),
+        (&[(2, -1, 68), (3, 0, 44)], 2),
+        (&[(2, 0, 44), (3, -1, 68)], 2),
+        (&[(1, 0, 99), (2, 0, 50), (3, 0, 44)], 2),
+        (&[(2, 0, 50)], 2),
+        (&[], 3),
+    ] {
+        let mut cluster = Cluster::with_brokers(3, 2);
+        let id = cluster.topic("t", &[3, 2, 1]);
+        for broker in [3, 2, 1] {
+            cluster.fence(broker);
+        }
+        cluster.start(3, true);
+        cluster.start(2, true);
+        assert_eq!(cluster.state(id), (-1, vec![1], vec![], vec![2]));
+        let log_ends = cluster.log_ends(id, reports);
+        assert_eq!(cluster.elect_with("t", true, log_ends), ErrorCode::None);
+        assert_eq!(cluster.state(id).0, leader, "{reports:?}");
+    }
+}
+
+#[test]
 fn a_topic_that_allows_unclean_elections_gets_a_leader_automatically() {
     let mut cluster = Cluster::with_brokers(2, 1);
     let id = cluster.topic("t", &[1, 2]);

@@ -208,7 +208,7 @@ fn take(cluster: &mut Cluster, step: Step) {
             let request = proto::ElectLeadersRequest {
                 unclean,
                 all: true,
-                topics: Vec::new(),
+                ..Default::default()
             };
             let _ = cluster.request(Request::ElectLeaders(request));
         }

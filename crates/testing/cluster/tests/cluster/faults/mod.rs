@@ -8,6 +8,7 @@ mod groups;
 pub(crate) mod journal;
 mod kills;
 mod last_copy;
+mod longest_log;
 mod min_isr;
 mod open_files;
 mod ordered_queues;
