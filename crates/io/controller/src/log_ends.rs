@@ -5,19 +5,22 @@
 //! hold acknowledged records that no other replica has.
 //!
 //! LAST-2: an operator's unclean election compares the reports of the active replicas, so that it loses as little as possible.
+//! It is refused for a partition while a running broker's log can't be compared: a second try costs less than lost records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use metadata::MetadataImage;
 use metadata::control::{is_waiting_for_reports, leaderless_of};
+use metadata::levels::{Level, Release};
 use metadata::proto::{ElectLastKnownRequest, ElectLeadersRequest, LastKnownItem, LogEndReport, ReplicaLogEnd};
+use metadata::{BrokerRegistration, MetadataImage};
 use parking_lot::Mutex;
 use types::{BrokerEpoch, BrokerId, MetadataOffset, PartitionEpoch, TopicIdPartition};
 
 use crate::service::Controller;
 
-/// How many heartbeat intervals an unclean election waits for missing reports. A broker never reports if it has an
-/// earlier release, or if the replica's disk hangs.
+/// How many heartbeat intervals an unclean election waits for missing reports. They can take longer if a broker has
+/// thousands of partitions to report, and never come if its disk hangs.
 const PATIENCE: u32 = 8;
 
 /// The log end offsets that brokers have reported.
@@ -35,15 +38,6 @@ struct Reports {
 struct PartitionReports {
     epoch: PartitionEpoch,
     brokers: BTreeMap<BrokerId, LogEndReport>,
-}
-
-impl PartitionReports {
-    fn item(&self, id: TopicIdPartition) -> LastKnownItem {
-        LastKnownItem {
-            partition: Some(id.into()),
-            reports: self.brokers.values().cloned().collect(),
-        }
-    }
 }
 
 impl Reports {
@@ -95,31 +89,14 @@ impl LogEnds {
             );
             let has_reported = |member| reported.brokers.contains_key(member);
             if is_waiting_for_reports(partition) && partition.last_known_elr.iter().all(has_reported) {
-                partitions.push(reported.item(id));
+                partitions.push(LastKnownItem {
+                    partition: Some(id.into()),
+                    reports: reported.brokers.values().cloned().collect(),
+                    awaited_broker_ids: Vec::new(),
+                });
             }
         }
         ElectLastKnownRequest { partitions }
-    }
-
-    /// Whether the partition has several active replicas, and one of them hasn't reported.
-    fn lacks_report(&self, image: &MetadataImage, id: TopicIdPartition) -> bool {
-        let replicas = image.partition(id).into_iter().flat_map(|it| &it.replicas);
-        let active: Vec<_> = replicas
-            .filter_map(|replica| image.broker(*replica))
-            .filter(|broker| broker.is_active() && !image.is_replica_offline(id, broker.id))
-            .collect();
-        let mut reports = self.0.lock();
-        reports.forget_outdated(image);
-        let reported_in = |broker| Some(reports.partitions.get(&id)?.brokers.get(broker)?.broker_epoch);
-        active.len() > 1 && active.iter().any(|it| reported_in(&it.id) != Some(it.epoch.0))
-    }
-
-    fn items(&self, image: &MetadataImage, ids: &[TopicIdPartition]) -> Vec<LastKnownItem> {
-        let mut reports = self.0.lock();
-        reports.forget_outdated(image);
-        ids.iter()
-            .filter_map(|id| Some(reports.partitions.get(id)?.item(*id)))
-            .collect()
     }
 }
 
@@ -127,16 +104,64 @@ impl Controller {
     /// The reports for an unclean election (LAST-2). A partition that has only just lost its leader has none yet, and
     /// neither has a new active controller, so this waits for a few heartbeats.
     pub(crate) async fn log_ends_for(&self, election: &ElectLeadersRequest) -> Vec<LastKnownItem> {
-        let ids = leaderless_of(&self.image(), election);
         for _ in 0..PATIENCE {
-            let image = self.image();
-            let is_leaderless = |id| image.partition(id).is_some_and(|it| it.leader.is_none());
-            let waits = |id: &TopicIdPartition| is_leaderless(*id) && self.log_ends.lacks_report(&image, *id);
-            if !ids.iter().any(waits) {
-                break;
+            let items = self.reported_so_far(election);
+            if items.iter().all(|item| item.awaited_broker_ids.is_empty()) {
+                return items;
             }
             tokio::time::sleep(self.config.heartbeat_interval).await;
         }
-        self.log_ends.items(&self.image(), &ids)
+        self.reported_so_far(election)
     }
+
+    pub(crate) fn reported_so_far(&self, election: &ElectLeadersRequest) -> Vec<LastKnownItem> {
+        let image = self.image();
+        let ids = leaderless_of(&image, election);
+        let running = self.running_brokers(&image);
+        let mut reports = self.log_ends.0.lock();
+        reports.forget_outdated(&image);
+        let item = |id: TopicIdPartition| {
+            let reported = reports.partitions.get(&id).into_iter();
+            let reports: Vec<_> = reported.flat_map(|it| it.brokers.values()).cloned().collect();
+            LastKnownItem {
+                partition: Some(id.into()),
+                awaited_broker_ids: awaited(&image, id, &running, &reports),
+                reports,
+            }
+        };
+        ids.into_iter().map(item).collect()
+    }
+
+    /// The brokers that are active, and those that will be once they have caught up with the metadata.
+    fn running_brokers(&self, image: &MetadataImage) -> BTreeSet<BrokerId> {
+        let is_running = |broker: &&Arc<BrokerRegistration>| {
+            let timeout = self.config.session_timeout;
+            !broker.in_controlled_shutdown && (!broker.fenced || self.sessions.lives(broker.id, timeout))
+        };
+        image.brokers().filter(is_running).map(|broker| broker.id).collect()
+    }
+}
+
+/// The running brokers of a partition that are still fenced, or whose reports are still due. None, if there is no choice.
+fn awaited(
+    image: &MetadataImage,
+    id: TopicIdPartition,
+    running: &BTreeSet<BrokerId>,
+    reports: &[LogEndReport],
+) -> Vec<i32> {
+    let replicas = image.partition(id).into_iter().flat_map(|it| &it.replicas);
+    let candidates: Vec<_> = replicas
+        .filter(|replica| running.contains(replica) && !image.is_replica_offline(id, **replica))
+        .filter_map(|replica| image.broker(*replica))
+        .collect();
+    if candidates.len() < 2 {
+        return Vec::new();
+    }
+    let is_awaited = |broker: &&Arc<BrokerRegistration>| {
+        let is_current = |it: &LogEndReport| it.broker_id == broker.id.0 && it.broker_epoch == broker.epoch.0;
+        // Earlier releases only report for the last known ELR.
+        let will_report = || Release::from_features(&broker.features).newest >= Level::RECOVERY;
+        broker.fenced || (!reports.iter().any(is_current) && will_report())
+    };
+    candidates.into_iter().filter(is_awaited).map(|it| it.id.0).collect()
 }

@@ -68,7 +68,7 @@ impl Choice for ElectionType {
                 Self::Unclean,
                 word(
                     "unclean",
-                    "Elect any live replica if the partition has no leader. Records may be lost",
+                    "Elect the best running replica if the partition has no leader. Records may be lost",
                 ),
             ),
         ]

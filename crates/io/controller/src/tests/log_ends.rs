@@ -1,6 +1,7 @@
 //! The reports of log ends that an unclean election gets.
 
 use metadata::proto::control_request::Request;
+use metadata::proto::control_response::Response;
 use metadata::proto::{ElectLeadersRequest, ReplicaLogEnd};
 use tokio::time::{sleep, timeout};
 use types::{BrokerEpoch, BrokerId, TopicIdPartition};
@@ -41,31 +42,48 @@ fn report(lone: &Lone, id: TopicIdPartition, broker: i32) {
     };
     let (image, epoch) = (lone.controller.image(), BrokerEpoch(lone.epoch(broker)));
     let automatic = lone.controller.log_ends.gather(&image, BrokerId(broker), epoch, &[end]);
-    assert!(
-        automatic.partitions.is_empty(),
-        "the brokers 3 and 4 are still eligible"
-    );
+    assert!(automatic.partitions.is_empty(), "broker 4 is still eligible");
 }
 
-async fn reporters(lone: &Lone) -> Vec<i32> {
-    let items = lone.controller.log_ends_for(&election()).await;
-    let reports = items.iter().flat_map(|item| &item.reports);
-    reports.map(|report| report.broker_id).collect()
+/// Runs an unclean election with the reports that it gets. Returns the error message, which is empty if it succeeds.
+async fn elect(lone: &Lone) -> String {
+    let log_ends = lone.controller.log_ends_for(&election()).await;
+    let request = Request::ElectLeaders(ElectLeadersRequest { log_ends, ..election() });
+    match lone.controller.submit(request).await.unwrap().response {
+        Some(Response::ElectLeaders(answer)) => answer.partitions[0].error_message.clone(),
+        other => panic!("{other:?}"),
+    }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unclean_election_waits_for_a_late_report_but_not_for_ever() {
+async fn an_unclean_election_waits_for_a_late_report_and_is_refused_without_it() {
     let lone = Lone::start().await;
     let id = without_leader(&lone).await;
     report(&lone, id, 1);
-    assert_eq!(timeout(BEAT * 9, reporters(&lone)).await.unwrap(), [1]);
+    let refusal = timeout(BEAT * 9, elect(&lone)).await.unwrap();
+    assert!(refusal.starts_with("broker 2 may have the longest log"), "{refusal}");
+    assert_eq!(lone.controller.image().partition(id).unwrap().leader, None);
 
     let late = async {
         sleep(BEAT * 2).await;
         report(&lone, id, 2);
     };
-    let (got, ()) = tokio::join!(timeout(BEAT * 4, reporters(&lone)), late);
-    assert_eq!(got.unwrap(), [1, 2]);
+    let (error, ()) = tokio::join!(timeout(BEAT * 4, elect(&lone)), late);
+    assert_eq!(error.unwrap(), "");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unclean_election_awaits_a_broker_that_is_starting_until_it_is_stopped() {
+    let lone = Lone::start().await;
+    let id = without_leader(&lone).await;
+    let session = lone.register(3).await;
+    report(&lone, id, 1);
+    report(&lone, id, 2);
+    let items = lone.controller.reported_so_far(&election());
+    assert_eq!(items[0].awaited_broker_ids, [3]);
+
+    drop(session);
+    assert_eq!(elect(&lone).await, "");
 }
 
 #[tokio::test(start_paused = true)]
@@ -80,5 +98,5 @@ async fn reports_from_before_the_last_leader_do_not_count() {
 
     let image = lone.controller.image();
     assert_eq!(image.partition(id).unwrap().leader, None);
-    assert_eq!(reporters(&lone).await, [0; 0]);
+    assert_eq!(lone.controller.reported_so_far(&election())[0].reports, []);
 }

@@ -131,7 +131,7 @@ impl ElectLeadersError {
             Self::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
             Self::ElectionNotNeeded => ErrorCode::ElectionNotNeeded,
             Self::PreferredLeaderNotAvailable => ErrorCode::PreferredLeaderNotAvailable,
-            Self::EligibleLeadersNotAvailable => ErrorCode::EligibleLeadersNotAvailable,
+            Self::EligibleLeadersNotAvailable | Self::LogAwaited(_) => ErrorCode::EligibleLeadersNotAvailable,
         }
     }
 }

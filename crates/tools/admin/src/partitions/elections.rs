@@ -15,7 +15,7 @@ use crate::groups::TopicPartition;
 pub enum ElectionType {
     /// Elect the preferred replica, if it is in sync.
     Preferred,
-    /// Elect any live replica if the partition has no leader. Records may be lost.
+    /// Elect the best running replica if the partition has no leader. Records may be lost.
     Unclean,
 }
 

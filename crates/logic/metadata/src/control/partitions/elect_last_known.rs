@@ -118,7 +118,7 @@ fn longest_of(
     defaults: &ControlDefaults,
 ) -> Option<BrokerId> {
     let partition = image.partition(partition_id)?;
-    // If several logs are equally long, the first replica in assignment order wins. `max_by_key` returns the last
+    // If several logs are equally long, the first replica with room on its disk wins. `max_by_key` returns the last
     // maximum, so the order is reversed.
     let members = partition.replicas.iter().rev();
     let longest = members
@@ -126,7 +126,8 @@ fn longest_of(
         // An epoch that the partition has never had comes from a damaged batch, whose CRC doesn't cover it.
         .max_by_key(|report| {
             let is_plausible = report.last_epoch <= partition.leader_epoch.0;
-            (is_plausible, report.last_epoch, report.log_end_offset)
+            let has_room = !image.is_replica_full(partition_id, BrokerId(report.broker_id));
+            (is_plausible, report.last_epoch, report.log_end_offset, has_room)
         })?;
     // A log whose records have all expired has no epoch. If it ends later, the other logs have only deleted records, and would
     // use offsets again that consumers have passed. That is certain only for a replica that was eligible last, because any

@@ -10,7 +10,7 @@ use crate::control::partitions::elect_last_known::longest_reported;
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, Decision, after};
 use crate::image::MetadataImage;
-use crate::proto::{ElectLeadersRequest, ElectLeadersResponse, ElectLeadersResult, LogEndReport, MetadataRecord};
+use crate::proto::{ElectLeadersRequest, ElectLeadersResponse, ElectLeadersResult, LastKnownItem, MetadataRecord};
 
 /// Why a partition got no new leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -31,6 +31,11 @@ pub enum ElectLeadersError {
     /// Every replica is in an offline log directory, or on a broker that is fenced or shutting down.
     #[error("no eligible leader is available")]
     EligibleLeadersNotAvailable,
+    /// This broker is running, and may have records that the other replicas lack.
+    #[error(
+        "broker {0} may have the longest log, but isn't ready yet: try again, or stop that broker to do without its log"
+    )]
+    LogAwaited(i32),
 }
 
 /// Handles ElectLeaders. Each partition succeeds or fails independently.
@@ -42,19 +47,16 @@ pub fn elect_leaders(
     let mut records = Vec::new();
     let mut partitions = Vec::new();
     let mut seen = BTreeSet::new();
-    let log_ends: BTreeMap<TopicIdPartition, &[LogEndReport]> = request
+    let log_ends: BTreeMap<TopicIdPartition, &LastKnownItem> = request
         .log_ends
         .iter()
-        .filter_map(|item| Some((item.partition.as_ref()?.try_into().ok()?, item.reports.as_slice())))
+        .filter_map(|item| Some((item.partition.as_ref()?.try_into().ok()?, item)))
         .collect();
     for (name, partition) in requested(image, request) {
         let decided = match id_of(image, &name, partition) {
             None => Err(ElectLeadersError::UnknownPartition),
             Some(id) if !seen.insert(id) => Err(ElectLeadersError::ElectionNotNeeded),
-            Some(id) => {
-                let reports = log_ends.get(&id).copied().unwrap_or_default();
-                elect(image, id, request.unclean, reports, context)
-            }
+            Some(id) => elect(image, id, request.unclean, log_ends.get(&id).copied(), context),
         };
         if request.all && decided.as_ref().err() == Some(&ElectLeadersError::ElectionNotNeeded) {
             continue;
@@ -113,7 +115,7 @@ fn elect(
     image: &MetadataImage,
     id: TopicIdPartition,
     unclean: bool,
-    reports: &[LogEndReport],
+    logs: Option<&LastKnownItem>,
     context: &ControlContext<'_>,
 ) -> Result<MetadataRecord, ElectLeadersError> {
     let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)
@@ -123,7 +125,7 @@ fn elect(
         (
             partition.leader.is_some(),
             Election::Unclean {
-                longest: longest_reported(image, id, reports, context.defaults),
+                longest: logs.and_then(|logs| longest_reported(image, id, &logs.reports, context.defaults)),
             },
             ElectLeadersError::EligibleLeadersNotAvailable,
         )
@@ -136,6 +138,9 @@ fn elect(
     };
     if has_it {
         return Err(ElectLeadersError::ElectionNotNeeded);
+    }
+    if let Some(broker) = logs.and_then(|logs| logs.awaited_broker_ids.first()) {
+        return Err(ElectLeadersError::LogAwaited(*broker));
     }
     let record = builder.election(election).build().ok_or(unavailable)?;
     let after = after(partition, Some(&record));

@@ -407,6 +407,7 @@ impl Cluster {
         vec![proto::LastKnownItem {
             partition: Some(id.into()),
             reports: reports.iter().map(report).collect(),
+            awaited_broker_ids: Vec::new(),
         }]
     }
 

@@ -104,6 +104,23 @@ fn an_unclean_election_prefers_the_longest_log_that_is_available() {
 }
 
 #[test]
+fn an_unclean_election_prefers_a_disk_with_room_only_among_equal_logs() {
+    for (full_log_end, leader) in [(50, 2), (51, 3)] {
+        let mut cluster = Cluster::with_brokers(3, 1);
+        let id = cluster.topic("t", &[3, 2, 1]);
+        for broker in [3, 2, 1] {
+            cluster.fence(broker);
+        }
+        cluster.start(3, false);
+        cluster.start(2, false);
+        cluster.report_room(3, &[id], true);
+        let log_ends = cluster.log_ends(id, &[(2, 0, 50), (3, 0, full_log_end)]);
+        assert_eq!(cluster.elect_with("t", true, log_ends), ErrorCode::None);
+        assert_eq!(cluster.state(id).0, leader);
+    }
+}
+
+#[test]
 fn a_topic_that_allows_unclean_elections_gets_a_leader_automatically() {
     let mut cluster = Cluster::with_brokers(2, 1);
     let id = cluster.topic("t", &[1, 2]);
