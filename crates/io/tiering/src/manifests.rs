@@ -13,24 +13,40 @@ use replicas::Partition;
 use types::TopicIdPartition;
 
 use super::Tier;
+use super::marks::mark_of;
 
-/// The newest known manifest of each partition, with its name.
+/// At most two manifests of each partition: that of its mark, and that of a proposed mark. Readers see a new mark before
+/// its proposal returns, so its manifest must be here by then.
 #[derive(Debug, Default)]
-pub(super) struct Manifests(Mutex<BTreeMap<TopicIdPartition, (String, Arc<Manifest>)>>);
+pub(super) struct Manifests(Mutex<BTreeMap<TopicIdPartition, Vec<Known>>>);
+
+#[derive(Debug)]
+struct Known {
+    name: String,
+    manifest: Arc<Manifest>,
+}
 
 impl Manifests {
+    /// Keeps the manifest of `mark`, and forgets all others but that of the partition's current mark.
     pub(super) fn remember(&self, partition: &Partition, mark: &TierMark, manifest: &Arc<Manifest>) {
-        if mark.has_remote() && partition.gauges().is_leader {
-            self.0
-                .lock()
-                .insert(partition.id(), (mark.manifest.clone(), Arc::clone(manifest)));
+        if !mark.has_remote() || !partition.gauges().is_leader {
+            return;
         }
+        let current = mark_of(partition, &partition.tier_status()).manifest;
+        let mut partitions = self.0.lock();
+        let known = partitions.entry(partition.id()).or_default();
+        known.retain(|it| it.name == current && it.name != mark.manifest);
+        known.push(Known {
+            name: mark.manifest.clone(),
+            manifest: Arc::clone(manifest),
+        });
     }
 
     /// The manifest that `mark` names, if it is known.
     pub(super) fn get(&self, id: TopicIdPartition, mark: &TierMark) -> Option<Arc<Manifest>> {
-        let (name, manifest) = self.0.lock().get(&id).cloned()?;
-        (name == mark.manifest).then_some(manifest)
+        let partitions = self.0.lock();
+        let known = partitions.get(&id)?.iter().find(|it| it.name == mark.manifest)?;
+        Some(Arc::clone(&known.manifest))
     }
 
     pub(super) fn retain(&self, is_needed: impl Fn(&TopicIdPartition) -> bool) {

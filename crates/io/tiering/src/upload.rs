@@ -228,7 +228,11 @@ impl<'a> Job<'a> {
                 removal_horizon: self.mark.removal_horizon,
                 ..manifest.mark(&name, &old, start, status.tiers_uploads)
             };
+            if name != self.mark.manifest {
+                tier.manifests.remember(self.partition, &mark, &manifest);
+            }
             if mark == old || tier.propose_one(self.epoch, mark.clone()).await {
+                // This also frees the previous manifest.
                 tier.manifests.remember(self.partition, &mark, &manifest);
                 return Ok(());
             }

@@ -1,6 +1,8 @@
-//! Reads from a replica that doesn't have the manifest in memory.
+//! Reads that need the manifest, which a replica may not have in memory.
 
 use std::fs;
+use std::future::poll_fn;
+use std::pin::pin;
 
 use ::tier::points::spare_name;
 use replicas::KafkaError;
@@ -52,4 +54,23 @@ async fn the_end_of_an_old_epoch_is_exact_or_an_error() {
             );
         }
     }
+}
+
+#[tokio::test]
+async fn a_leader_knows_its_tiered_epochs_at_every_step_of_an_upload() {
+    let replica = Replica::new().await;
+    replica.upload(1).await;
+    replica.elect(1).await;
+    replica.upload(1).await;
+    assert_eq!(replica.drop_expired().await, 2);
+
+    let mut upload = pin!(replica.upload(1));
+    poll_fn(|context| {
+        let step = upload.as_mut().poll(context);
+        let end = replica.reader.end_of_epoch(&replica.partition, LeaderEpoch(0));
+        assert_eq!(end.map(|end| end.end_offset.0), Some(1));
+        step
+    })
+    .await;
+    assert_eq!(replica.mark().tiered_end, 3);
 }

@@ -45,7 +45,10 @@ impl FakeController for Controller {
             authorizer: Some(StandardAuthorizer::new(Vec::new(), false)),
             ..ControlDefaults::default()
         };
-        decide(&self.0, &defaults, call).await
+        let reply = decide(&self.0, &defaults, call).await;
+        // As in a real cluster, the metadata can arrive before the reply.
+        tokio::task::yield_now().await;
+        reply
     }
 }
 
