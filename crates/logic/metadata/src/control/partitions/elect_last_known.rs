@@ -79,14 +79,17 @@ fn farthest(
     longest_of(image, partition_id, &reports, defaults)
 }
 
-/// The active replica that has reported the longest log, whether or not the others have reported.
+/// The active replica that has reported the longest log. `first` would lead without a comparison, and only loses to a log
+/// that is known to be as long as its own. So there is no result if it hasn't reported, as with an earlier release.
 pub(super) fn longest_reported(
     image: &MetadataImage,
     id: TopicIdPartition,
     reports: &[LogEndReport],
+    first: BrokerId,
     defaults: &ControlDefaults,
 ) -> Option<BrokerId> {
-    longest_of(image, id, &current_reports(image, id, reports), defaults)
+    let reports = current_reports(image, id, reports);
+    longest_of(image, id, &reports, defaults).filter(|_| reports.contains_key(&first))
 }
 
 /// The reports of replicas that could lead now.

@@ -122,11 +122,12 @@ fn elect(
         .ok_or(ElectLeadersError::UnknownPartition)?;
     let partition = builder.partition();
     let (has_it, election, unavailable) = if unclean {
+        let longest = logs
+            .zip(builder.first_available())
+            .and_then(|(logs, first)| longest_reported(image, id, &logs.reports, first, context.defaults));
         (
             partition.leader.is_some(),
-            Election::Unclean {
-                longest: logs.and_then(|logs| longest_reported(image, id, &logs.reports, context.defaults)),
-            },
+            Election::Unclean { longest },
             ElectLeadersError::EligibleLeadersNotAvailable,
         )
     } else {

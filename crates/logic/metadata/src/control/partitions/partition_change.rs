@@ -414,7 +414,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         let alive = |id: &BrokerId| self.liveness.may_be_elected(self.id, *id);
         if let Election::Unclean { longest } = self.election
-            && let Some(leader) = longest.into_iter().chain(self.with_room_first()).find(alive)
+            && let Some(leader) = longest.filter(alive).or_else(|| self.first_available())
         {
             return Elected::Uncleanly(leader);
         }
@@ -423,6 +423,12 @@ impl<'a> PartitionChangeBuilder<'a> {
         } else {
             Elected::NoLeader
         }
+    }
+
+    /// The replica that an unclean election chooses if it knows nothing about the logs.
+    pub(crate) fn first_available(&self) -> Option<BrokerId> {
+        self.with_room_first()
+            .find(|id| self.liveness.may_be_elected(self.id, *id))
     }
 
     /// Elects a leader from the ISR, or else from the ELR, among the brokers that `eligible` accepts.

@@ -86,7 +86,10 @@ fn an_unclean_election_prefers_the_longest_log_that_is_available() {
         (&[(2, -1, 68), (3, 0, 44)], 2),
         (&[(2, 0, 44), (3, -1, 68)], 2),
         (&[(1, 0, 99), (2, 0, 50), (3, 0, 44)], 2),
-        (&[(2, 0, 50)], 2),
+        // A broker of an earlier release doesn't report, and may have the longest log.
+        (&[(2, 0, 50)], 3),
+        (&[(2, -1, 0)], 3),
+        (&[(3, 0, 44)], 3),
         (&[], 3),
     ] {
         let mut cluster = Cluster::with_brokers(3, 2);
