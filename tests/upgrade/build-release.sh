@@ -7,7 +7,8 @@ case ${1:-} in
   0.2) commit=b9f9fc61f1b192e34cf73ec3b4cd907fb3bede0f ;;
   0.3) commit=8d80b88c0fac68d5f7d9dce79c262e049e379e42 ;;
   0.4) commit=a788d5ab0cf35197f7e98c0dc8c6a814232f8cbd ;;
-  *) echo "usage: $0 0.1 | 0.2 | 0.3 | 0.4" >&2 && exit 2 ;;
+  0.5) commit=de4b2a6f1966a3c40d89c4969f3ebe3fe4f5be3a ;;
+  *) echo "usage: $0 0.1 | 0.2 | 0.3 | 0.4 | 0.5" >&2 && exit 2 ;;
 esac
 
 cd "$(dirname "$0")/../.."

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 : "${KLAMM_BIN:?must be the absolute path of the binary under test}"
-KLAMM_LAST_RELEASE=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.4)}
+KLAMM_LAST_RELEASE=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.5)}
 KLAMM_RELEASE_WITHOUT_UNDO=$(bash tests/upgrade/build-release.sh 0.3)
 export KLAMM_LAST_RELEASE KLAMM_RELEASE_WITHOUT_UNDO
 
@@ -13,7 +13,7 @@ cargo xtask test cluster releases::upgrade:: -- --ignored
 # After a failure, the history and the nodes' logs stay in this folder.
 out=$(mktemp -d)
 swap() { "$KLAMM_BIN" verify --chaos swap --other-binary "$other" --rate 500 "$@"; }
-for release in 0.1 0.2 0.3 0.4; do
+for release in 0.1 0.2 0.3 0.4 0.5; do
   other=$(bash tests/upgrade/build-release.sh $release)
   # With more swaps than nodes, some go down.
   swap --faults 8 --every 1s --seed 1 --out "$out/swaps-$release"
@@ -25,4 +25,4 @@ if swap --duration 1s --every 1h --out "$out/none" >"$out/none.log" 2>&1 || ! gr
   exit 1
 fi
 rm -rf "$out"
-echo "6 passed, 0 failed"
+echo "7 passed, 0 failed"

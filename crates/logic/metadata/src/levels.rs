@@ -38,6 +38,10 @@ const LEVELS: &[(&str, &str)] = &[
         "0.5",
         "transactions, offsets, share groups and mirrors that follow an undelete or a rescue, schema ids that outlast their topic, and the journal",
     ),
+    (
+        "0.6",
+        "elections that know how current each log is, elections by a majority after a power cut, and partitions that wait for a missing disk",
+    ),
 ];
 
 /// A version number for the formats that nodes write: metadata records, calls between nodes and files on disk.
@@ -69,6 +73,8 @@ impl Level {
     pub const RECOVERY: Self = Self(5);
     /// From this level on, acknowledged records may be only in a data directory's journal after a power cut.
     pub const JOURNAL: Self = Self(5);
+    /// From this level on, the metadata knows how current each replica is, and which records were deleted.
+    pub const ELECTIONS: Self = Self(6);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

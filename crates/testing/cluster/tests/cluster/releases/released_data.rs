@@ -222,11 +222,8 @@ fn upgrade(builder: ClusterBuilder, archive: &str) -> Cluster {
         *lines = run(&cluster, command);
     }
 
-    // Release 0.5 has the newest level already.
-    if !archive.starts_with("0.5/") {
-        let finished = run(&cluster, "cluster upgrade finish --yes");
-        assert_eq!(finished, ["The upgrade is finished. The cluster is at level 5."]);
-    }
+    let finished = run(&cluster, "cluster upgrade finish --yes");
+    assert_eq!(finished, ["The upgrade is finished. The cluster is at level 6."]);
     cluster.terminate(1).unwrap();
     start(&mut cluster, &answers);
     repeat_last_batch(&cluster);

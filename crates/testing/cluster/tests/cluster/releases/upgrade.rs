@@ -14,7 +14,7 @@ use crate::mirrors::sites::{Site, nodes};
 use crate::{PARTITIONS, TOPIC, verify};
 
 const SECONDS: u64 = 60;
-const OLD_RELEASE: &str = "0.4.0";
+const OLD_RELEASE: &str = "0.5.0";
 const NEW_RELEASE: &str = env!("CARGO_PKG_VERSION");
 
 #[test]
@@ -74,7 +74,7 @@ fn a_deletion_frees_the_space_until_the_operator_turns_undo_on() {
     site.spawn("cluster upgrade finish")
         .input("yes\n")
         .end(0, "klamm.undo.keep.ms");
-    wait_for_versions(&site.0, "The cluster is at level 5.");
+    wait_for_versions(&site.0, "The cluster is at level 6.");
     site.run("topic delete gone-late");
 
     site.run("config alter broker --default --config klamm.undo.keep.ms=86400000");
@@ -106,20 +106,20 @@ fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
     // If brokers and controllers are separate nodes, this first upgrade restarts the brokers first.
     roll_up(&mut cluster, &load, &ids, &new);
     let declined = finish(&cluster, "no").unwrap_err();
-    for words in ["a downgrade to release 0.4", "[yes/no]", "nothing was changed"] {
+    for words in ["a downgrade to release 0.5", "[yes/no]", "nothing was changed"] {
         assert!(declined.contains(words), "{declined}");
     }
     cluster.create_topic(&TopicSpec::new("by-new", 1, 3)).unwrap();
 
     roll(&mut cluster, &load, &ids, &old);
-    wait_for_versions(&cluster, "The cluster is at level 4. No upgrade is under way.");
+    wait_for_versions(&cluster, "The cluster is at level 5. No upgrade is under way.");
     cluster.wait_for_isr("by-new", 3, SECONDS).unwrap();
 
     // Upgrade again in the reverse order, so that separate controllers are restarted before the brokers.
     ids.reverse();
     roll_up(&mut cluster, &load, &ids, &new);
     finish(&cluster, "yes").unwrap();
-    wait_for_versions(&cluster, "The cluster is at level 5. No upgrade is under way.");
+    wait_for_versions(&cluster, "The cluster is at level 6. No upgrade is under way.");
 
     for id in returning {
         assert_refused(&mut cluster, *id, &old);
@@ -137,7 +137,7 @@ fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
 fn roll_up(cluster: &mut Cluster, load: &Workload, ids: &[i32], new: &Path) {
     let (last, others) = ids.split_last().unwrap();
     roll(cluster, load, others, new);
-    let waits = format!("The upgrade waits until these nodes run release 0.5: {last}.");
+    let waits = format!("The upgrade waits until these nodes run release 0.6: {last}.");
     let table = wait_for_versions(cluster, &waits);
     for id in ids {
         let release = if id == last { OLD_RELEASE } else { NEW_RELEASE };
@@ -148,7 +148,7 @@ fn roll_up(cluster: &mut Cluster, load: &Workload, ids: &[i32], new: &Path) {
     assert!(refused.contains(&waits), "{refused}");
     roll(cluster, load, &[*last], new);
     let table = wait_for_versions(cluster, "All nodes support it");
-    assert!(table.contains("The cluster is at level 4."), "{table}");
+    assert!(table.contains("The cluster is at level 5."), "{table}");
 }
 
 fn roll(cluster: &mut Cluster, load: &Workload, ids: &[i32], binary: &Path) {
