@@ -100,8 +100,8 @@ pub(crate) fn advised(error: NodeError) -> anyhow::Error {
     }
 }
 
-/// Reads the kernel's boot id, which shows whether the machine has rebooted. Unsynced writes survive a killed process,
-/// but not a reboot. Tests set `KLAMM_BOOT_ID` to simulate a power cut.
+/// Reads the kernel's boot id, which shows whether the machine has rebooted. Unsynced writes don't survive a
+/// reboot. Tests set `KLAMM_BOOT_ID` to simulate a power cut.
 fn boot_id() -> BootId {
     #[expect(clippy::disallowed_methods, reason = "the binary is where the environment is read")]
     let given = std::env::var("KLAMM_BOOT_ID").ok();

@@ -10,7 +10,7 @@ use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
-use rustix::fs::{Advice, FallocateFlags};
+use rustix::fs::{Advice, AtFlags, FallocateFlags, StatxFlags};
 use rustix::io::{DupFlags, Errno};
 
 /// Fails on other systems, with a message that begins with the feature's name.
@@ -21,6 +21,21 @@ pub fn require_linux(_feature: &str) -> io::Result<()> {
 /// A text that changes with each boot of the machine, and only then.
 pub fn boot_id() -> Option<String> {
     fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()
+}
+
+/// A text that stays the same only while the file system of `path` stays mounted. It is unique within one boot.
+///
+/// ext4 and XFS create a folder in sysfs at each mount, and its inode number isn't reused. Containers see the same folder.
+/// Other file systems get the id of the mount, which Linux 6.8 has made unique, and which each container has anew.
+pub fn mount_id(path: &Path) -> Option<String> {
+    const UNIQUE_MOUNT_ID: StatxFlags = StatxFlags::from_bits_retain(0x4000);
+    let stat = rustix::fs::statx(rustix::fs::CWD, path, AtFlags::empty(), UNIQUE_MOUNT_ID).ok()?;
+    let device = fs::read_link(format!("/sys/dev/block/{}:{}", stat.stx_dev_major, stat.stx_dev_minor)).ok();
+    let superblock = ["ext4", "xfs"].into_iter().find_map(|kind| {
+        let folder = Path::new("/sys/fs").join(kind).join(device.as_ref()?.file_name()?);
+        Some(format!("{kind}-{}", rustix::fs::stat(folder).ok()?.st_ino))
+    });
+    superblock.or_else(|| (stat.stx_mask & UNIQUE_MOUNT_ID.bits() != 0).then(|| stat.stx_mnt_id.to_string()))
 }
 
 /// The memory that this process may use: the limit of its cgroup, or else the machine's memory.

@@ -32,6 +32,11 @@ pub(crate) fn printed_id(command: &mut Command) -> Option<String> {
     String::from_utf8(output.stdout).ok().filter(|id| !id.trim().is_empty())
 }
 
+/// `None`, because nothing tells two mounts of a volume apart.
+pub fn mount_id(_path: &Path) -> Option<String> {
+    None
+}
+
 /// The machine's memory.
 pub fn memory_limit() -> Option<u64> {
     let printed = printed_id(Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]))?;

@@ -196,6 +196,10 @@ impl FileSystem for Limited {
         self.inner.device(path)
     }
 
+    fn mount_id(&self, path: &Path) -> Option<String> {
+        self.inner.mount_id(path)
+    }
+
     fn file_room(&self, path: &Path) -> io::Result<crate::FileRoom> {
         self.inner.file_room(path)
     }

@@ -249,6 +249,12 @@ pub trait FileSystem: Debug + Send + Sync {
     /// The disk's error.
     fn device(&self, path: &Path) -> io::Result<u64>;
 
+    /// A text that stays the same only while the volume of `path` stays mounted, and so keeps its page cache. It is unique
+    /// within one boot. `None` if the system can't tell.
+    fn mount_id(&self, _path: &Path) -> Option<String> {
+        None
+    }
+
     /// The size of the volume of `path`.
     ///
     /// # Errors

@@ -281,6 +281,10 @@ impl FileSystem for RealFileSystem {
         Ok(fs::metadata(path)?.dev())
     }
 
+    fn mount_id(&self, path: &Path) -> Option<String> {
+        platform::mount_id(path)
+    }
+
     fn file_room(&self, path: &Path) -> io::Result<crate::FileRoom> {
         let volume = rustix::fs::statvfs(path)?;
         Ok(crate::FileRoom {

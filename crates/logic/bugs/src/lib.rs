@@ -25,7 +25,7 @@ pub enum Bug {
     CountOldStreamsAck,
     /// A new leader forgets the producers' sequences, so it can't detect duplicates.
     ForgetProducersAtFailover,
-    /// The kernel's boot id stays the same after a power cut, so the broker doesn't notice that it lost unsynced data.
+    /// A broker takes an unchanged boot id as proof that its unsynced data has survived, as release 0.5 does.
     EqualBootId,
     /// A controller whose disk was wiped counts as two voters: with its old directory id and with its new one.
     TwoVotersOfOneId,

@@ -74,7 +74,7 @@ pub enum Fate {
     Reused,
     /// It is deleted, so that no old records stay in it.
     Removed,
-    /// It is damaged, and stays for the operator.
+    /// It is damaged, or has records that no log could take. It stays for the operator.
     Kept,
 }
 
@@ -236,6 +236,16 @@ impl Ledger {
             self.head.fences.insert(log, self.next_sequence);
         }
         has_entries
+    }
+
+    /// Keeps the files with entries of the log for the operator. Returns their numbers.
+    pub fn keep(&mut self, log: TopicIdPartition) -> Vec<FileNumber> {
+        let files = self.live.iter_mut().filter(|file| file.held.contains_key(&log));
+        let keep = |file: &mut LiveFile| {
+            file.fate = Fate::Kept;
+            file.number
+        };
+        files.map(keep).collect()
     }
 
     /// Asks for the removal of all present files, because they may have records of a deleted topic.

@@ -30,7 +30,9 @@ pub(crate) struct Host {
     pub(crate) release: Release,
     /// Whether the node has the broker role as well as the controller role, from its next start.
     pub(crate) has_broker: bool,
-    /// Changes with each power cut.
+    /// How often the disk has lost its cache.
+    pub(crate) cuts: u64,
+    /// Changes with every other cut. In the others, only the volume has dropped out.
     pub(crate) boot_id: u64,
     /// How far the host's wall clock is ahead, beside its small skew.
     pub(crate) clock_error_ms: i64,
@@ -79,6 +81,7 @@ impl Host {
             crash: None,
             copy: None,
             wiped: false,
+            cuts: 0,
             boot_id: 0,
             clock_error_ms: 0,
             lives: 0,
@@ -228,7 +231,8 @@ impl World {
             }
             End::PowerCut => {
                 host.disk.power_cut(cut_seed);
-                host.boot_id += u64::from(!bugs::is_planted(Bug::EqualBootId));
+                host.cuts += 1;
+                host.boot_id += u64::from(cut_seed >> 32 & 1 == 0 && !bugs::is_planted(Bug::EqualBootId));
                 host.dirty = true;
                 if self.scenario.faults.crashes && self.scenario.synced && cut_seed.is_multiple_of(4) {
                     // The next writes to the topic's logs are those of the journal's replay.

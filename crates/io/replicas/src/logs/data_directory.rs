@@ -148,7 +148,7 @@ struct LastEnd {
     /// The directory has no incarnation file (boot id and broker epoch): the broker never registered, or a write or
     /// sync failed.
     unmarked: bool,
-    /// The process has lost no write: it was shut down cleanly, or the machine has kept running.
+    /// The process has lost no write: it was shut down cleanly, or the volume has stayed mounted.
     kept_writes: bool,
 }
 
@@ -195,7 +195,7 @@ pub(super) fn load(
         // registering.
         synced_only: incarnation
             .as_ref()
-            .is_none_or(|last| is_copy || (!last_end.clean && last.boot_id != *boot)),
+            .is_none_or(|last| is_copy || (!last_end.clean && !directory.has_page_cache_of(last, boot))),
         previous_epoch: incarnation.map(|last| last.broker_epoch),
         ..LoadedDirectory::default()
     };
@@ -287,15 +287,16 @@ pub(super) fn load(
             loaded.unopened.push((*id, remembered));
         }
     }
+    let lost = if last_end.clean && last_end.kept_writes {
+        checkpoints.lost_since_clean_shutdown(&recovered)
+    } else {
+        directory.without_leftovers(checkpoints.missing_since_crash(&present, last_end))?
+    };
     let unopened: HashSet<_> = loaded.unopened.iter().map(|(id, _)| *id).collect();
+    open.journal.keep_entries_of(&lost.iter().copied().collect());
     open.journal.fence_unclaimed(|id| unopened.contains(&id))?;
-    if !loaded.synced_only {
-        let lost = if last_end.clean {
-            checkpoints.lost_since_clean_shutdown(&recovered)
-        } else {
-            directory.without_leftovers(checkpoints.missing_since_kill(&present))?
-        };
-        loaded.synced_only = unmark_after_loss(directory, &lost)?;
+    if !last_end.unmarked && unmark_after_loss(directory, &lost)? {
+        (loaded.synced_only, loaded.previous_epoch) = (true, None);
     }
     // Recovery may have lowered a recovery point, and the new value must be durable before the next append. The
     // clean-shutdown marker is removed, so that a crash from here on isn't mistaken for a clean shutdown.
@@ -412,11 +413,14 @@ impl Checkpoints {
     }
 
     /// The logs that have committed records according to the high watermark checkpoint, but aren't in `present`
-    /// (UNCLEAN-3).
-    fn missing_since_kill(&self, present: &HashSet<&TopicPartition>) -> Vec<&TopicPartition> {
-        let listed = self.high_watermarks.iter();
-        let missing = listed.filter(|(partition, offset)| **offset > Offset::ZERO && !present.contains(partition));
-        missing.map(|(partition, _)| partition).collect()
+    /// (UNCLEAN-3). Without the page cache, that proves a removal only for a log that was ever synced.
+    fn missing_since_crash(&self, present: &HashSet<&TopicPartition>, last_end: LastEnd) -> Vec<&TopicPartition> {
+        let must_exist = |partition| last_end.kept_writes || offset_in(&self.recovery, partition) > Offset::ZERO;
+        let listed = self.high_watermarks.iter().filter(|(_, offset)| **offset > Offset::ZERO);
+        let listed = listed.map(|(partition, _)| partition);
+        listed
+            .filter(|partition| !present.contains(partition) && must_exist(partition))
+            .collect()
     }
 
     /// Collects one partition's checkpointed offsets and the last shutdown's state, which are needed to open its log.

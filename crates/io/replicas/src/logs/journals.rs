@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use storage::{Journal, Log, LogConfig};
-use types::{BootId, TopicIdPartition, TopicPartition};
+use types::{TopicIdPartition, TopicPartition};
 
 use super::{LogManager, LogManagerError};
 
@@ -36,20 +36,15 @@ impl LogManager {
         Ok(())
     }
 
-    /// Recreates the directories of new logs that a power cut has taken. Returns the logs that had no room.
+    /// Recreates the missing directories of the logs that the journal has from offset 0 on. Returns the logs that had no room.
     ///
-    /// Without a power cut, a missing directory was removed, and may have had more records than the journal (UNCLEAN-3).
+    /// A directory that was removed may have had more records. The replay then marks the log as incomplete.
     pub(super) fn recreate_new_logs(
         &self,
         at: usize,
-        boot: &BootId,
     ) -> Result<Vec<(TopicIdPartition, TopicPartition)>, LogManagerError> {
         let (directory, mut unmade) = (self.open_directory(at)?, Vec::new());
-        let logs = self.journal(at)?.new_logs();
-        if logs.is_empty() || directory.read_incarnation()?.is_some_and(|last| last.boot_id == *boot) {
-            return Ok(unmade);
-        }
-        for (id, name) in logs {
+        for (id, name) in self.journal(at)?.new_logs() {
             let (files, path) = (directory.shared_file_system(), directory.partition_path(&name));
             match Log::recreate(&*files, &path, id.topic_id) {
                 Err(error) if error.is_passing() => unmade.push((id, name)),

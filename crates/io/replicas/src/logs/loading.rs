@@ -37,7 +37,7 @@ impl LogManager {
         self.find_set_aside()?;
         let mut listings: Vec<Listing> = self.directories.iter().map(|_| Listing::default()).collect();
         self.in_each(|at, _, _| {
-            let unmade = self.recreate_new_logs(at, boot)?;
+            let unmade = self.recreate_new_logs(at)?;
             listings[at] = Listing::read(self.online(at)?, threads)?;
             listings[at].unmade = unmade;
             Ok(())

@@ -1,9 +1,9 @@
 //! A broker's data directories: which logs they hold, and whether the last shutdown was clean. Here *unclean* means
 //! that records may have been lost.
 //!
-//! UNCLEAN-1: each directory stores an *incarnation* file with the machine's boot id and the broker epoch. The file is
-//! written after the controller has committed the registration. If the boot id differs at the next start and the
-//! clean-shutdown marker is missing, the machine went down and unsynced writes may be lost. Then all partitions of the
+//! UNCLEAN-1: each directory stores an *incarnation* file with the ids of the boot and the mount, and the broker epoch.
+//! The file is written after the controller has committed the registration. If the clean-shutdown marker is missing at the
+//! next start, only the same two ids prove that unsynced writes have survived. Otherwise all partitions of the
 //! directory count as unclean. A log that ends below its checkpointed high watermark is unclean in any case.
 //! So is a log that recovery has cut, or in which it has found damage.
 //!

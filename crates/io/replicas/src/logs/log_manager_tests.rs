@@ -122,7 +122,7 @@ fn a_copy_of_a_directory_in_use_is_unclean_in_the_same_boot() {
         let earlier = "version=0\nboot.id=boot\nbroker.epoch=1\n";
         storage::write_file_atomically(&copy, &mark, earlier.as_bytes()).unwrap();
     }
-    assert!(!two_directories(&copy).1.unclean, "a mark of an earlier release");
+    assert!(two_directories(&copy).1.unclean, "an earlier release names no mount");
 }
 
 fn load(logs: &LogManager, threads: RecoveryThreads) -> FoundLogs {
@@ -221,6 +221,29 @@ fn a_directory_that_failed_and_is_mounted_anew_in_the_same_boot_is_unclean() {
         drop(logs);
         disk.power_cut(seed);
         assert!(two_directories(&disk).1.unclean, "seed {seed}");
+    }
+}
+
+/// A network volume drops out and returns, while the machine keeps running.
+#[test]
+fn a_volume_that_is_mounted_again_is_unclean_and_gets_the_records_of_its_journal() {
+    for seed in 0..16 {
+        let disk = MemoryFileSystem::new();
+        let (logs, _) = two_directories(&disk);
+        logs.write_incarnation(&BootId("boot".to_owned()), BrokerEpoch(1))
+            .unwrap();
+        logs.enable_journals();
+        let (name, id) = partition();
+        let mut log = logs.create(0, &name, id, LogConfig::default(), TimestampMs(1)).unwrap();
+        append(&mut log, "acknowledged");
+        logs.journal(0).unwrap().commit([&**log.log_tail()].into_iter());
+        assert_eq!(log.durable_end(), Offset(1));
+        drop((log, logs));
+        disk.power_cut(seed);
+        let (_, found) = two_directories(&disk);
+        assert!(found.unclean, "seed {seed}");
+        let end = found.logs.get(&id).map(|found| found.log.log_end_offset());
+        assert_eq!(end, Some(Offset(1)), "seed {seed}");
     }
 }
 

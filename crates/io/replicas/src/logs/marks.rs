@@ -22,15 +22,10 @@ impl LogManager {
             boot_id: boot.clone(),
             broker_epoch: epoch,
         };
-        *self.incarnation.lock() = Some(incarnation.clone());
-        self.in_each(|at, directory, _| {
-            if !self.may_be_marked(at) {
-                return Ok(());
-            }
-            match directory.write_incarnation(&incarnation) {
-                Err(error) if error.is_full() => Ok(()),
-                written => Ok(written?),
-            }
+        *self.incarnation.lock() = Some(incarnation);
+        self.in_each(|at, _, _| match self.catch_up(at) {
+            Err(error) if error.is_full() => Ok(()),
+            written => written,
         })
     }
 
@@ -42,7 +37,8 @@ impl LogManager {
         let incarnation = self.incarnation.lock().clone();
         match (incarnation, self.open_directory(at)) {
             (Some(incarnation), Ok(directory)) if self.may_be_marked(at) => {
-                Ok(directory.write_incarnation(&incarnation)?)
+                let boot_id = directory.page_cache_id(&incarnation.boot_id);
+                Ok(directory.write_incarnation(&Incarnation { boot_id, ..incarnation })?)
             }
             _ => Ok(()),
         }

@@ -61,6 +61,9 @@ impl FileSystem for Folding {
     fn device(&self, path: &Path) -> io::Result<u64> {
         self.0.device(&lower(path))
     }
+    fn mount_id(&self, path: &Path) -> Option<String> {
+        self.0.mount_id(path)
+    }
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         self.0.total_bytes(&lower(path))
     }

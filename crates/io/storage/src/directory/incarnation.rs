@@ -1,10 +1,11 @@
-//! The file `klamm.incarnation`: the operating system's boot id and the broker epoch of the last process that wrote to
-//! a log directory.
+//! The file `klamm.incarnation`: the page cache through which the last process wrote to a log directory, and its broker
+//! epoch. A page cache lasts for one boot of the machine, and for one mount of the volume.
 //!
 //! If the clean-shutdown marker is missing at startup, the broker uses this file to find out whether writes may have
 //! been lost. It assumes a loss in three cases:
-//! - The file's boot id differs from the current boot id. The machine has restarted, so unsynced writes may be lost.
-//!   The file keeps the old boot id until the controller has committed the broker's new registration. So the loss is
+//! - The page cache is another one, or the system can't tell. An unchanged boot id proves nothing, because a network
+//!   volume can drop out and be mounted again.
+//!   The file keeps the old id until the controller has committed the broker's new registration. So the loss is
 //!   still detected if the broker crashes again before that.
 //! - The file is missing or damaged. The broker removes it when a write or sync fails, because the page cache may then
 //!   hold bytes that aren't on disk. The broker also removes the file when it finds that a log has lost records.
@@ -31,7 +32,7 @@ const CREATED: &str = "file.created";
 /// The last broker process that wrote to a directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Incarnation {
-    /// The boot id of the operating system.
+    /// The boot id of the operating system, followed by the id of the mount if that is known.
     pub boot_id: BootId,
     /// The epoch of the broker's registration.
     pub broker_epoch: BrokerEpoch,
@@ -107,6 +108,21 @@ impl LogDirectory {
             tracing::warn!(path = %path.display(), effect, "the record of the last registration is damaged");
         }
         Ok(found)
+    }
+
+    /// What this process stores as [`Incarnation::boot_id`].
+    #[must_use]
+    pub fn page_cache_id(&self, boot: &BootId) -> BootId {
+        match self.unguarded.mount_id(self.path()) {
+            Some(mount) if !bugs::is_planted(bugs::Bug::EqualBootId) => BootId(format!("{}/{mount}", boot.0)),
+            _ => boot.clone(),
+        }
+    }
+
+    /// Whether the writes of the process `last` are proven to be still in the page cache, or on the disk.
+    #[must_use]
+    pub fn has_page_cache_of(&self, last: &Incarnation, boot: &BootId) -> bool {
+        self.unguarded.mount_id(self.path()).is_some() && last.boot_id == self.page_cache_id(boot)
     }
 
     pub(super) fn last_release(&self) -> Result<LastRelease, DirectoryError> {

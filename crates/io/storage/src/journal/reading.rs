@@ -2,7 +2,7 @@
 //!
 //! The entries stay until their logs are synced. A killed process leaves bytes in the page cache, which a power cut can still take.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -214,6 +214,28 @@ impl Journal {
         }
         self.found.lock().remove(&id);
         self.store_fences()
+    }
+
+    /// Keeps the files with entries of these logs, whose directories are lost.
+    pub fn keep_entries_of(&self, lost: &HashSet<&TopicPartition>) {
+        let is_lost = |(id, found): &(&TopicIdPartition, &FoundEntries)| {
+            let (topic, partition) = (found.topic.clone(), id.partition);
+            lost.contains(&TopicPartition { topic, partition })
+        };
+        let ids = Vec::from_iter(self.found.lock().iter().filter(is_lost).map(|(id, _)| *id));
+        ids.into_iter().for_each(|id| self.keep_entries(id));
+    }
+
+    /// Keeps the files with entries of a log that has lost the records before them. They may be the only copy.
+    pub(crate) fn keep_entries(&self, id: TopicIdPartition) {
+        let kept = self.ledger.lock().keep(id);
+        if let Some(first) = kept.first() {
+            tracing::warn!(
+                path = %self.path_of(*first).display(), file_count = kept.len(), partition = %id,
+                hint = "the files are kept with the suffix .damaged, and can be deleted once the replica is in sync",
+                "the journal has records that don't continue their log"
+            );
+        }
     }
 
     /// Voids the entries that the start has found no log for. Those of logs that are opened later stay.

@@ -75,8 +75,7 @@ impl Log {
     /// Appends the journal's batches that recovery hasn't found in the segment (JOURNAL-5). The derived state follows later.
     pub(super) fn replay(&mut self, link: &JournalLink, input: &OpenInput) -> Result<(), LogError> {
         let found_end = self.log_end_offset;
-        if found_end < input.recovery_point || input.clean_shutdown {
-            // Synced records are damaged. The replica gets them from another broker, with all later ones.
+        if input.clean_shutdown {
             return Ok(());
         }
         for batches in link.journal.batches_from(link.id, found_end) {
@@ -87,10 +86,17 @@ impl Log {
         if self.log_end_offset > found_end {
             tracing::debug!(directory = %self.directory().display(), from = %found_end, to = %self.log_end_offset,
                 "restored records from the journal");
-            if input.kept_writes {
+            if input.kept_writes || found_end < input.recovery_point {
                 // Something has shortened the log, and may have taken more than the journal had.
                 self.note_incomplete(None)?;
             }
+            if found_end < input.recovery_point {
+                // These records will count as synced.
+                self.make_cut_durable()?;
+            }
+        }
+        if self.log_end_offset < input.recovery_point && link.journal.holds_beyond(link.id, self.log_end_offset) {
+            link.journal.keep_entries(link.id);
         }
         Ok(())
     }

@@ -43,7 +43,7 @@ pub struct OpenInput {
     /// Whether to rewrite everything past the recovery point. This is needed after a failed sync. The page cache may
     /// then hold bytes that never reached the disk, and a later sync would skip them.
     pub distrusts_cache: bool,
-    /// Whether the last process has lost no write: it was shut down cleanly, or the machine has kept running. Damage is
+    /// Whether the last process has lost no write: it was shut down cleanly, or the volume has stayed mounted. Damage is
     /// then no trace of a power cut, so recovery keeps the batches behind it.
     pub kept_writes: bool,
     /// The log start offset from `log-start-offset-checkpoint`. Zero when it is unknown.

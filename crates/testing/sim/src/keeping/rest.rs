@@ -220,7 +220,7 @@ impl World {
                 return Err(unrest(format!("node {node} has no replica for {log:?}")));
             }
             // A power cut may keep the first records of a new log, and lose its topic id.
-            let may_set_aside = self.keeping.damaged_hosts.contains(&node) || host.boot_id > 0;
+            let may_set_aside = self.keeping.damaged_hosts.contains(&node) || host.cuts > 0;
             let may_stay = |topic: &str| {
                 may_set_aside || TopicId::parse(topic).is_some_and(|id| ledger.undo.may_stay.contains(&id))
             };

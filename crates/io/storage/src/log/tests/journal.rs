@@ -231,3 +231,31 @@ fn an_erasure_and_a_clean_shutdown_leave_no_records_in_the_journal() {
     process.journal.close().unwrap();
     assert_eq!(journal_files(&disk), [""; 0]);
 }
+
+#[test]
+fn a_log_that_has_lost_synced_records_takes_the_journals_or_they_are_kept() {
+    for (journaled_from, end, files) in [(0, 3, &[][..]), (1, 0, &["klamm.journal.0.damaged"])] {
+        let (disk, process, mut logs) = started(1, 1);
+        for offset in 0..3 {
+            append_one(&mut logs[0]);
+            if offset >= journaled_from {
+                process.commit(&logs);
+            }
+            if offset == 0 {
+                logs[0].flush_now().unwrap();
+            }
+        }
+        disk.power_cut(1);
+        let segment = disk.open(
+            Path::new("/data/topic-0/00000000000000000000.log"),
+            OpenMode::READ_WRITE,
+        );
+        segment.unwrap().set_len(0).unwrap();
+        let process = Process::start(&disk, 1).unwrap();
+        let mut log = process.open(0, unclean(Offset(1))).unwrap();
+        assert_eq!(log.log_end_offset(), Offset(end));
+        log.close_clean().unwrap();
+        process.journal.close().unwrap();
+        assert_eq!(journal_files(&disk), files);
+    }
+}

@@ -10,7 +10,8 @@ use types::TimestampMs;
 
 use super::conditions::{CachedReads, DeviceWrite};
 use super::inodes::FileNode;
-use super::memory_file_system::{MemoryFileSystem, Operation, State};
+use super::memory_file_system::{MemoryFileSystem, State};
+use super::operations::Operation;
 use crate::file_system::{File, OpenMode};
 
 /// An open file on the simulated disk. Its calls fail once the simulated process that opened it has ended.

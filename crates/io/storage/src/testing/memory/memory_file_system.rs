@@ -15,53 +15,8 @@ use types::TimestampMs;
 use super::conditions::{CachedReads, DeviceWrite};
 use super::inodes::{DirectoryNode, FileNode, Node, SeededRandom};
 use super::memory_file::MemoryFile;
+use super::operations::{Operation, Step};
 use crate::file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
-
-/// Kinds of calls that can fail.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Operation {
-    /// Opening a file.
-    Open,
-    /// Reading bytes.
-    Read,
-    /// Writing bytes.
-    Write,
-    /// Truncating or extending a file.
-    SetLen,
-    /// `sync_data`.
-    SyncData,
-    /// Creating directories.
-    CreateDir,
-    /// Listing a directory.
-    ReadDir,
-    /// Renaming.
-    Rename,
-    /// Removing a file or directory.
-    Remove,
-    /// `sync_dir`.
-    SyncDir,
-}
-
-impl Operation {
-    fn changes(self) -> bool {
-        !matches!(self, Self::Open | Self::Read | Self::ReadDir)
-    }
-}
-
-/// A file system call at which the simulated process ends. See [`MemoryFileSystem::stop_at`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Step {
-    /// The kind of call.
-    pub operation: Operation,
-    /// The text that the call's path must contain.
-    pub path_part: &'static str,
-    /// The number of matching calls that succeed before the call at which the process ends.
-    pub skip: u32,
-    /// Whether the call completes before the process ends. If false, the call has no effect, except that a write stores
-    /// half of its bytes.
-    pub after: bool,
-}
 
 #[derive(Debug)]
 struct Fault {
@@ -80,6 +35,7 @@ pub(super) struct State {
     calls_made: u64,
     pub(super) bytes_read: u64,
     files_made: u64,
+    mounts: u64,
     /// The file system call at which the simulated process ends, if a test has set one with `stop_at`.
     step: Option<Step>,
     faults: Vec<Fault>,
@@ -120,11 +76,13 @@ impl MemoryFileSystem {
         state.faults.clear();
     }
 
-    /// Simulates a power cut. It is like [`MemoryFileSystem::kill`], but only some of the unsynced changes survive.
-    /// `seed` selects them.
+    /// Simulates a power cut, or a volume that drops out and is mounted again. It is like [`MemoryFileSystem::kill`], but
+    /// only some of the unsynced changes survive. `seed` selects them.
     pub fn power_cut(&self, seed: u64) {
         self.kill();
-        self.state.lock().root.power_cut(&mut SeededRandom(seed));
+        let mut state = self.state.lock();
+        state.root.power_cut(&mut SeededRandom(seed));
+        state.mounts += 1;
     }
 
     /// Another disk with the same content, like a restored backup.
@@ -135,6 +93,7 @@ impl MemoryFileSystem {
             let (mut copied, state) = (copy.state.lock(), self.state.lock());
             copied.root = state.root.copy();
             copied.files_made = state.files_made;
+            copied.mounts = state.mounts;
         }
         copy
     }
@@ -489,6 +448,10 @@ impl FileSystem for MemoryFileSystem {
 
     fn device(&self, _path: &Path) -> io::Result<u64> {
         Ok(0)
+    }
+
+    fn mount_id(&self, _path: &Path) -> Option<String> {
+        Some(self.state.lock().mounts.to_string())
     }
 
     fn total_bytes(&self, _path: &Path) -> io::Result<u64> {
