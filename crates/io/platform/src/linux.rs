@@ -131,6 +131,14 @@ pub fn release_page_cache(path: &Path) {
     }
 }
 
+/// Drops the unchanged pages that lie wholly in `range` from the page cache, so that the next read asks the disk.
+pub fn drop_cached(file: &File, range: Range<u64>) -> io::Result<()> {
+    let length = NonZeroU64::new(range.end.saturating_sub(range.start));
+    length.map_or(Ok(()), |length| {
+        Ok(rustix::fs::fadvise(file, range.start, Some(length), Advice::DontNeed)?)
+    })
+}
+
 /// Starts to read the page at `position`, unless it is cached. Blocks only while the disk's queue is full.
 pub fn prefetch_page(path: &Path, position: u64) {
     if let Ok(file) = File::open(path) {

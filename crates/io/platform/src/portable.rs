@@ -72,6 +72,11 @@ pub fn allocate(file: &File, length: u64) -> Result<(), Errno> {
 /// Leaves the cached pages to the kernel.
 pub fn release_page_cache(_path: &Path) {}
 
+/// Leaves the cached pages to the kernel, which has no call for this.
+pub fn drop_cached(_file: &File, _range: Range<u64>) -> io::Result<()> {
+    Ok(())
+}
+
 /// Leaves the read to the call that needs the page.
 pub fn prefetch_page(_path: &Path, _position: u64) {}
 

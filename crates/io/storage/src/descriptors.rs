@@ -238,6 +238,10 @@ impl File for BudgetedFile {
         self.inner.assume_unwritten(range);
     }
 
+    fn drop_cached(&self, range: Range<u64>) -> io::Result<()> {
+        self.inner.drop_cached(range)
+    }
+
     fn set_len(&self, length: u64) -> io::Result<()> {
         self.inner.set_len(length)
     }

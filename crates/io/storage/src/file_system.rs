@@ -4,6 +4,7 @@
 //! - FS-1: written bytes are visible to all readers at once. They survive the end of the process, but not a power cut.
 //! - FS-2: the bytes of a file survive a power cut once `sync_data` has returned `Ok`. After an `Err` they may be lost.
 //!   Reads may still return those bytes, and later syncs may succeed without writing them to disk.
+//!   That holds even if they are written again, unless `drop_cached` comes first.
 //! - FS-3: the creation, renaming or removal of a file or directory survives a power cut once `sync_dir` of its parent
 //!   directory has returned `Ok`.
 //! - FS-4: a rename replaces its target atomically.
@@ -103,6 +104,15 @@ pub trait File: Debug + Send + Sync {
 
     /// Notes that the bytes in `range` may be only in the page cache, where an earlier process has left them.
     fn assume_unwritten(&self, _range: Range<u64>) {}
+
+    /// Drops the cached bytes in `range` that wait for no sync, so that the next read asks the disk (FS-2). The system keeps
+    /// a cached block that reaches beyond the range.
+    ///
+    /// # Errors
+    /// The disk's error.
+    fn drop_cached(&self, _range: Range<u64>) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Truncates the file to `length` bytes, or extends it with zeroes.
     ///

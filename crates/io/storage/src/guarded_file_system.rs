@@ -182,6 +182,10 @@ impl File for GuardedFile {
         }
     }
 
+    fn drop_cached(&self, range: Range<u64>) -> io::Result<()> {
+        self.health.read("read in", None, || self.inner.drop_cached(range))
+    }
+
     fn set_len(&self, length: u64) -> io::Result<()> {
         self.health
             .small_change("truncate in", None, || self.inner.set_len(length))

@@ -26,6 +26,7 @@ mod log_error;
 mod log_files;
 mod offset_file;
 mod real_file_system;
+mod rewrite;
 mod room;
 mod segment;
 mod suspect_segments;
@@ -53,5 +54,6 @@ pub use log::{Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair}
 pub use log_config::{CompactionConfig, LogConfig, Retention};
 pub use log_error::LogError;
 pub use real_file_system::RealFileSystem;
+pub use rewrite::{drop_small_file, rewrite};
 pub use room::{Reserve, is_full};
 pub use segment::{AbortedTransaction, Damage};

@@ -90,6 +90,10 @@ impl File for RealFile {
         unless_skipped(|| platform::write_out(&self.0, range, wait))
     }
 
+    fn drop_cached(&self, range: Range<u64>) -> io::Result<()> {
+        platform::drop_cached(&self.0, range)
+    }
+
     fn set_len(&self, length: u64) -> io::Result<()> {
         self.0.set_len(length)
     }

@@ -9,6 +9,7 @@ use crate::atomic_file::read_text_leniently;
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, LogDirectory};
 use crate::file_system::OpenMode;
+use crate::rewrite::drop_small_file;
 
 const FILE_NAME: &str = "klamm.metadata";
 
@@ -49,6 +50,11 @@ impl LogDirectory {
     pub fn read_seen_metadata(&self) -> Result<Option<SeenMetadata>, DirectoryError> {
         let path = self.path().join(FILE_NAME);
         let text = read_text_leniently(self.file_system(), &path).during("read", &path)?;
+        if text.is_some() {
+            // The last sync may have failed, and the next write goes to the same bytes.
+            let file = self.file_system().open(&path, OpenMode::READ).during("open", &path)?;
+            drop_small_file(&*file).during("read", &path)?;
+        }
         Ok(text.as_deref().and_then(SeenMetadata::decode))
     }
 

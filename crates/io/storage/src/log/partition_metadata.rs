@@ -9,6 +9,7 @@ use crate::atomic_file::read_text_leniently;
 use crate::file_names::PARTITION_METADATA;
 use crate::file_system::{FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext};
+use crate::rewrite::drop_small_file;
 
 /// The topic id of a partition's directory. `None` when the file is missing, or invalid after a power cut.
 pub(crate) fn read_topic_id(file_system: &dyn FileSystem, directory: &Path) -> io::Result<Option<TopicId>> {
@@ -40,6 +41,7 @@ pub(crate) fn write(file_system: &dyn FileSystem, directory: &Path, topic_id: To
 pub(crate) fn write_again(file_system: &dyn FileSystem, directory: &Path, topic_id: TopicId) -> Result<(), LogError> {
     let path = directory.join(PARTITION_METADATA);
     let file = file_system.open(&path, OpenMode::READ_WRITE).during("open", &path)?;
+    drop_small_file(&*file).during("read", &path)?;
     file.write_all_at(text(topic_id).as_bytes(), 0).during("write", &path)
 }
 

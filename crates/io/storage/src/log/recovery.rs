@@ -11,7 +11,7 @@
 //!   ends. Either way the replica counts as unclean (DAMAGE-2).
 //! - REC-3: recovery time depends on the bytes past the recovery point, not on the size of the log.
 //! - REC-4: after a failed sync, some bytes may exist only in the page cache, and later syncs don't write them to disk.
-//!   Recovery writes those bytes again, so that the next flush syncs them like a new append.
+//!   Recovery writes and syncs those bytes again, and then checks what the disk returns (see `rewrite`).
 
 use records::{BATCH_HEADER_BYTES, BatchHeader};
 use types::{LeaderEpoch, Offset};
@@ -24,11 +24,12 @@ use crate::log::epoch_cache::EpochCache;
 use crate::log::open::OpenInput;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
+use crate::rewrite::rewrite;
 use crate::segment::batch_rules::{BatchRules, Ending};
 use crate::segment::checked_scan::{CheckedScan, Damage, Piece};
 use crate::segment::gap_check::{GapCheck, Gaps};
 use crate::segment::salvage::{as_one_batch, declared_size, span_of_last};
-use crate::segment::scan::{SEQUENTIAL_CHUNK_BYTES, SegmentScan};
+use crate::segment::scan::SegmentScan;
 use crate::segment::{ActiveSegment, ClosedSegment};
 
 /// Recovery reads at most this much of damaged bytes, to find out at which offset they end.
@@ -174,10 +175,10 @@ impl Log {
             }
             let from = self.segments.active().size_bytes;
             self.damage.checked_from = from;
-            let intact = self.scan_active(rules, input)?;
             if input.distrusts_cache {
                 self.write_again(from)?;
             }
+            let intact = self.scan_active(rules, input)?;
             let active = self.segments.active();
             if let Some(file) = active.opened_file().filter(|_| self.log_end_offset > trusted) {
                 file.assume_unwritten(from..active.size_bytes);
@@ -390,20 +391,8 @@ impl Log {
     fn write_again(&self, from: u64) -> Result<(), LogError> {
         let active = self.segments.active();
         let (file, path) = (active.file(self.files.fs())?, active.path());
-        let mut chunk = vec![0; SEQUENTIAL_CHUNK_BYTES];
-        let mut at = from;
-        while at < active.size_bytes {
-            let left = usize::try_from(active.size_bytes - at).unwrap_or(usize::MAX);
-            let wanted = chunk.get_mut(..left.min(SEQUENTIAL_CHUNK_BYTES)).unwrap_or_default();
-            let read = file.read_at(wanted, at).during("read", path)?;
-            if read == 0 {
-                break;
-            }
-            file.write_all_at(wanted.get(..read).unwrap_or_default(), at)
-                .during("write", path)?;
-            at += read as u64;
-        }
-        Ok(())
+        let length = file.len().during("stat", path)?;
+        rewrite(&*file, from..length).during("write", path)
     }
 
     fn remove_segments(&mut self, bases: &[Offset]) -> Result<(), LogError> {

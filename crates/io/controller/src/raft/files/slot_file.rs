@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use storage::{File, FileSystem, OpenMode, is_full};
+use storage::{File, FileSystem, OpenMode, drop_small_file, is_full};
 
 use super::reading::{invalid_data, read_bytes};
 
@@ -43,15 +43,9 @@ impl SlotFile {
             }
         }
         let length = file.len()?;
-        let mut newest: Option<(u64, Bytes)> = None;
-        for slot in 0..2 {
-            let bytes = read_bytes(file.as_ref(), slot * SLOT_BYTES as u64, SLOT_BYTES as u64)?;
-            if let Some(found) = decode(&bytes)
-                && newest.as_ref().is_none_or(|(sequence, _)| *sequence < found.0)
-            {
-                newest = Some(found);
-            }
-        }
+        let newest = newest_slot(file.as_ref())?;
+        // If the last sync has failed, no write of the cached bytes would reach the disk.
+        drop_small_file(file.as_ref())?;
         // The second slot is written only after the first is synced. So if the file extends into the second slot and
         // neither slot is valid, a durable value was lost.
         if newest.is_none() && durable && length > SLOT_BYTES as u64 {
@@ -71,6 +65,10 @@ impl SlotFile {
         };
         if let Some(value) = value.as_ref().filter(|_| durable) {
             write_again(|| opened.write_durably(value))?;
+            drop_small_file(opened.file.as_ref())?;
+            if newest_slot(opened.file.as_ref())?.is_none_or(|(_, stored)| stored != *value) {
+                return Err(not_stored(path));
+            }
         }
         Ok((opened, value))
     }
@@ -132,13 +130,28 @@ pub(crate) fn about(path: &Path) -> impl FnOnce(io::Error) -> io::Error {
 }
 
 /// Runs `write`, which writes data back to the position from which it was just read. Ignores a disk-full error, which a
-/// copy-on-write file system may report even for a rewrite. The node must be able to start on a full disk, and then
-/// relies on the data that it has read.
+/// copy-on-write file system may report even for a rewrite. The node must be able to start on a full disk, so the
+/// caller reads the data back.
 pub(crate) fn write_again(write: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     match write() {
         Err(error) if is_full(&error) => Ok(()),
         written => written,
     }
+}
+
+/// The error for bytes that the page cache had, and that the disk doesn't return. The next start reads only the disk.
+pub(crate) fn not_stored(path: &Path) -> io::Error {
+    io::Error::other(format!(
+        "{}: the disk hasn't stored the last write, whose sync had failed. Check the disk, and start the node again",
+        path.display()
+    ))
+}
+
+/// The highest sequence number of the intact slots, with its value.
+fn newest_slot(file: &dyn File) -> io::Result<Option<(u64, Bytes)>> {
+    let read = |slot: u64| read_bytes(file, slot * SLOT_BYTES as u64, SLOT_BYTES as u64);
+    let slots = [read(0)?, read(1)?];
+    Ok(slots.iter().filter_map(decode).max_by_key(|(sequence, _)| *sequence))
 }
 
 fn decode(bytes: &Bytes) -> Option<(u64, Bytes)> {

@@ -2,21 +2,21 @@
 //! are truncated. If a synced frame is damaged, loading fails (RAFT-4).
 //!
 //! The last frames may exist only in the page cache, because the process ended before their sync or because the sync
-//! failed. After a failed sync, later syncs may succeed without writing the data. So these frames are written again and
-//! synced (RAFT-1).
+//! failed. After a failed sync, later syncs may succeed without writing the data. So these frames are written again,
+//! synced and read back (RAFT-1).
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use storage::{File, FileSystem, OpenMode};
+use storage::{File, FileSystem, OpenMode, rewrite};
 
 use super::disk::segment_path;
 use super::frame::{SEGMENT_HEADER_BYTES, check_segment_header, decode_entry, read_frame, was_durable};
 use super::index::{LogIndex, Slot};
 use crate::raft::files::reading::{invalid_data, read_bytes};
-use crate::raft::files::slot_file::{about, write_again};
+use crate::raft::files::slot_file::{about, not_stored, write_again};
 use crate::raft::type_config::LogId;
 
 /// The metadata log as it was read from its segment files at startup.
@@ -150,8 +150,10 @@ impl Loader<'_> {
                 .filter(|slot| slot.segment == number)
                 .map_or(SEGMENT_HEADER_BYTES, |slot| slot.position);
             let tail = usize::try_from(from).ok().and_then(|from| bytes.get(from..at));
-            write_again(|| file.write_all_at(tail.unwrap_or_default(), from))?;
-            file.sync_data()?;
+            write_again(|| rewrite(file.as_ref(), from..at as u64))?;
+            if read_bytes(file.as_ref(), from, at as u64 - from)? != tail.unwrap_or_default() {
+                return Err(not_stored(&path));
+            }
         }
         Ok(Some((file, at as u64)))
     }

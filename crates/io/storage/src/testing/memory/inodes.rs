@@ -1,6 +1,7 @@
 //! Files and directories in memory: the current content, the durable content, and the changes between the two.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -60,6 +61,10 @@ pub(super) struct FileNode {
     pub(super) dirty_bytes: u64,
     synced: Vec<u8>,
     unsynced: Vec<FileChange>,
+    /// The bytes that a failed sync has left in the page cache alone.
+    cached_only: Vec<Range<usize>>,
+    /// Those of them that had no block on the disk yet. They read as zeroes from there, whatever is written to them.
+    unwritten: Vec<Range<usize>>,
 }
 
 impl FileNode {
@@ -85,6 +90,7 @@ impl FileNode {
         // Don't grow the content into preallocated space, so that this space takes no memory.
         if length < self.current.len() || self.allocated < length as u64 {
             self.current.resize(length, 0);
+            self.forget_failure(&(length..usize::MAX));
             self.unsynced.push(FileChange::SetLen(length));
         }
     }
@@ -101,11 +107,49 @@ impl FileNode {
         for change in std::mem::take(&mut self.unsynced) {
             apply(&mut self.synced, &change);
         }
+        self.zero_unwritten();
+    }
+
+    fn zero_unwritten(&mut self) {
+        for range in &self.unwritten {
+            let end = range.end.min(self.synced.len());
+            self.synced[range.start.min(end)..end].fill(0);
+        }
+    }
+
+    /// Replaces the bytes of a failed sync in `range` by what the disk has, or has got since.
+    pub(super) fn drop_cached(&mut self, range: Range<usize>) {
+        if self.cached_only.is_empty() {
+            return;
+        }
+        let mut stored = self.synced.clone();
+        self.unsynced.iter().for_each(|change| apply(&mut stored, change));
+        stored.resize(self.current.len(), 0);
+        let end = range.end.min(stored.len());
+        let start = range.start.min(end);
+        self.current[start..end].copy_from_slice(&stored[start..end]);
+        self.forget_failure(&range);
+    }
+
+    fn forget_failure(&mut self, range: &Range<usize>) {
+        for failed in [&mut self.cached_only, &mut self.unwritten] {
+            let outside = |it: &Range<usize>| [it.start..it.end.min(range.start), it.start.max(range.end)..it.end];
+            *failed = failed.iter().flat_map(outside).filter(|it| !it.is_empty()).collect();
+        }
     }
 
     /// Simulates a failed sync. The unsynced bytes stay readable, but no later sync writes them (fsync(2), EIO).
     /// Changes of the file's length can still become durable, because a real file system journals them.
+    ///
+    /// As on ext4 of Linux 6.12, writing the bytes again doesn't help if they extended the file, while they are cached.
     pub(super) fn fail_sync(&mut self) {
+        for change in &self.unsynced {
+            if let FileChange::Write { position, bytes } = change {
+                let end = position + bytes.len();
+                self.cached_only.push(*position..end);
+                self.unwritten.push(self.synced.len().max(*position).min(end)..end);
+            }
+        }
         self.unsynced.retain(|change| matches!(change, FileChange::SetLen(_)));
     }
 
@@ -119,7 +163,7 @@ impl FileNode {
             writes: self.writes,
             dirty_bytes: 0,
             synced: self.current.clone(),
-            unsynced: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -147,6 +191,8 @@ impl FileNode {
                 self.synced.resize(self.synced.len().max(position + bytes.len()), 0);
             }
         }
+        self.zero_unwritten();
+        self.forget_failure(&(0..usize::MAX));
         self.current = self.synced.clone();
     }
 }

@@ -139,6 +139,13 @@ impl File for MemoryFile {
         }
     }
 
+    fn drop_cached(&self, range: Range<u64>) -> io::Result<()> {
+        let _state = self.begin(Operation::Read)?;
+        let index = |position| usize::try_from(position).unwrap_or(usize::MAX);
+        self.node.lock().drop_cached(index(range.start)..index(range.end));
+        Ok(())
+    }
+
     fn set_len(&self, length: u64) -> io::Result<()> {
         if !self.mode.write {
             return Err(io::ErrorKind::PermissionDenied.into());
