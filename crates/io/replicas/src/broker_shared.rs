@@ -54,6 +54,8 @@ pub struct BrokerShared {
     pub(crate) follower_signs: FollowerSigns,
     /// `replica.lag.time.max.ms`.
     pub lag_time_max_ms: i64,
+    /// The current `producer.id.expiration.ms`.
+    pub(crate) producer_id_expiration_ms: AtomicI64,
     /// `klamm.bucket.copy`: the bucket gets the records of all topics.
     pub copies: bool,
     /// Whether leaders send consumers to followers (`replica.selector.class`).
@@ -139,6 +141,7 @@ impl BrokerShared {
             peers: Peers::default(),
             follower_signs: FollowerSigns::default(),
             lag_time_max_ms: i64::try_from(config.replication.replica_lag_time_max.as_millis()).unwrap_or(i64::MAX),
+            producer_id_expiration_ms: AtomicI64::new(i64::MAX),
             copies: config.bucket.as_ref().is_some_and(|bucket| bucket.copy),
             rack_aware_reads: config.replication.rack_aware_reads,
             any_recovery: AtomicBool::new(false),

@@ -67,13 +67,13 @@ impl StateKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Pressure {
     Low,
-    /// Idle state is removed. The other half is for bursts, and for the first retry window after a start.
+    /// Idle producers move to disk. The other half is for bursts.
     HalfFull,
     /// New clients wait.
     Full,
     /// Known clients can't add state either.
     HeadroomFull,
-    /// Followers shed producers.
+    /// Producers of any age move to disk before the next append.
     Overfull,
 }
 
@@ -93,7 +93,7 @@ pub struct ClientMemory {
     bytes: ByKind<Gauge>,
     refusals: ByKind<Counter>,
     usage: [Usage; StateKind::ALL.len()],
-    /// Whether any replica has had very many producers, or has shed some. Until then, no task searches for one.
+    /// Whether any replica has had very many producers, or has some on disk. Until then, no task searches for one.
     pub(crate) any_crowded_replica: AtomicBool,
 }
 

@@ -18,6 +18,8 @@ pub(crate) const DERIVED: [&str; 4] = [INDEX, TIME_INDEX, TXN_INDEX, CHECKSUMS];
 /// The suffixes of all files of a segment, with the `.log` first.
 pub(crate) const SEGMENT_FILES: [&str; 5] = [LOG, INDEX, TIME_INDEX, TXN_INDEX, CHECKSUMS];
 pub(crate) const SNAPSHOT: &str = "snapshot";
+/// The suffix of the files with the states of idle producers. Kafka has no such file.
+pub(crate) const PRODUCERS: &str = "producers";
 /// The suffix that a deleted segment's files have until they are removed from disk. Startup doesn't load files with
 /// this suffix, so it never loads a segment that was only partly removed.
 pub(crate) const DELETED: &str = "deleted";

@@ -50,6 +50,7 @@ pub use log::{
     TruncateOutcome,
 };
 pub use log::{CleaningBacklog, HorizonWrite, LastPage, LogSummary, RetentionPoint, SummaryTask};
+pub use log::{MergedProducers, OpenMerge, ProducersMerge, RecallTask, StoreTask, StoredProducers};
 pub use log::{Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair};
 pub use log_config::{CompactionConfig, LogConfig, Retention};
 pub use log_error::LogError;

@@ -7,7 +7,7 @@ use records::BatchError;
 use thiserror::Error;
 use types::{Offset, TopicId};
 
-use crate::file_names::{LOG, parse_segment_file};
+use crate::file_names::{LOG, PRODUCERS, parse_segment_file};
 use crate::guarded_file_system::is_process_limit;
 use crate::room;
 
@@ -148,6 +148,13 @@ impl LogError {
     pub fn damaged_segment(&self) -> Option<Offset> {
         let name = self.path().filter(|_| self.is_damage())?.file_name()?;
         parse_segment_file(name.to_str()?, LOG)
+    }
+
+    /// Whether a file with stored producers is damaged or missing, so that the caller has to replay their states.
+    #[must_use]
+    pub fn needs_producer_replay(&self) -> bool {
+        let extension = self.path().and_then(Path::extension);
+        (self.is_damage() || self.is_not_found()) && extension.is_some_and(|it| it == PRODUCERS)
     }
 
     /// Whether a file or directory is missing. Retention or compaction can remove a segment while a task reads it.

@@ -116,7 +116,6 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.log.scrub.bytes.per.second",
     "klamm.log.scrub.interval.ms",
     "klamm.memory.limit.bytes",
-    "klamm.producer.retry.window.ms",
     "klamm.sasl.plain.from.scram",
     "klamm.schema.registry.client.listener",
     "klamm.schema.registry.listener",

@@ -75,6 +75,8 @@ impl Level {
     pub const JOURNAL: Self = Self(5);
     /// From this level on, the metadata knows how current each replica is, and which records were deleted.
     pub const ELECTIONS: Self = Self(6);
+    /// From this level on, a log may keep the states of idle producers in files of their own.
+    pub const RETRIES: Self = Self(6);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

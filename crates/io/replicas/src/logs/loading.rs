@@ -11,10 +11,8 @@ impl FoundLogs {
     /// The highest producer id in the logs. The controller allocates only higher ones. Ids far above `allocated`, the
     /// last id that this broker has seen in the metadata, are mirrored or invented by a client. They don't count.
     pub fn highest_producer_id(&self, allocated: Option<ProducerId>) -> Option<ProducerId> {
-        let entries = self.logs.values().flat_map(|found| found.log.producers().entries());
-        entries
-            .map(|entry| entry.producer_id)
-            .filter(|id| !id.is_far_above(allocated.unwrap_or_default()))
+        let ids = self.logs.values().flat_map(|found| found.log.producer_ids());
+        ids.filter(|id| !id.is_far_above(allocated.unwrap_or_default()))
             .chain(allocated)
             .max()
     }

@@ -78,7 +78,7 @@ impl LogManager {
             epoch: entry.epoch.0,
             start_offset: entry.start_offset.0,
         });
-        let producers = opened.producers().entries().map(|entry| entry.producer_id);
+        let producers = opened.producer_ids();
         Ok(LogSummary {
             log_start_offset: opened.log_start_offset().0,
             log_end_offset: opened.log_end_offset().0,

@@ -6,6 +6,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use config::ServerConfig;
@@ -17,7 +18,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 use types::TopicName;
 
 use super::ReplicaManager;
-use super::idle_producers::remove_idle_producers;
+use super::idle_producers::{MERGE_ROUND, STORE_ROUND, merge_stored_producers, store_idle_producers};
 use super::retention::{check_retention, continue_deletions};
 use super::sync_turns::SyncTurns;
 use crate::logs::on_threads;
@@ -86,7 +87,7 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, delet
             log.producer_id_expiration_check_interval,
             replicas,
             move |replicas, _| {
-                let expiration_ms = replicas.producer_id_expiration_ms();
+                let expiration_ms = replicas.shared().producer_id_expiration_ms.load(Relaxed);
                 // Loading gave the producers the time of a clock that wasn't compared yet, and may have been behind.
                 if loaded.elapsed() < Duration::from_millis(expiration_ms.unsigned_abs()) {
                     return;
@@ -96,11 +97,12 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, delet
                 }
             },
         );
-        tokio::spawn(remove_idle_producers(
-            Arc::clone(replicas),
-            at,
-            log.producer_retry_window,
-        ));
+        blocking_every(at, STORE_ROUND, replicas, move |replicas, round| {
+            store_idle_producers(replicas, at, round);
+        });
+        blocking_every(at, MERGE_ROUND, replicas, move |replicas, _| {
+            merge_stored_producers(replicas, at)
+        });
         tokio::spawn(check_retention(Arc::clone(replicas), at, log.retention_check_interval));
         tokio::spawn(continue_deletions(Arc::clone(replicas), at));
         tokio::spawn(checkpoint_log_starts(Arc::clone(replicas), at));

@@ -6,6 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use config::BrokerDefaults;
 use metadata::levels::Level;
@@ -244,12 +245,6 @@ impl ReplicaManager {
         settings
     }
 
-    /// The current `producer.id.expiration.ms`.
-    pub(crate) fn producer_id_expiration_ms(&self) -> i64 {
-        let configs = self.configs(&self.shared.image.load());
-        configs.number("producer.id.expiration.ms").unwrap_or(i64::MAX)
-    }
-
     /// This broker's configuration, including dynamic changes.
     pub fn configs(&self, image: &MetadataImage) -> BrokerDefaults {
         let local = Some(self.shared.local);
@@ -275,6 +270,8 @@ impl ReplicaManager {
         }
         warn_of_ignored(self.shared.local, self.defaults(), image, delta);
         let configs = self.configs(image);
+        let expiration_ms = configs.number("producer.id.expiration.ms").unwrap_or(i64::MAX);
+        self.shared.producer_id_expiration_ms.store(expiration_ms, Relaxed);
         self.throttles.configure(&configs);
         self.throttles.follow_moves(image, self.shared.local);
         self.cleaner.configure(&configs);

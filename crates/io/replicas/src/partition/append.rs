@@ -153,6 +153,12 @@ impl Partition {
             .writer_while(|| self.is_named_leader())
             .ok_or(AppendError::NotLeader)?;
         let mut state = self.lock();
+        self.make_room_for_producers(&mut state);
+        if let Err(error) = self.recall_producer(&mut state, header.producer_id) {
+            state.refused_at = Some(steady);
+            drop(state);
+            return Err(self.on_not_written(NotWritten::Failed(error)));
+        }
         // Coordinators name their epoch. They would unload their state after this refusal (STALL-1).
         let is_produced = matches!(kind, BatchKind::Records(_)) && leader_epoch.is_none();
         if is_produced && acks == Acks::All && self.is_stranded() {

@@ -242,7 +242,10 @@ impl Partition {
     }
 
     /// Changes the log's files. Returns `None` if the replica was removed, because its paths may belong to a new topic.
-    fn with_log<T>(&self, change: impl FnOnce(&mut Log) -> Result<T, LogError>) -> Result<Option<T>, LogError> {
+    pub(super) fn with_log<T>(
+        &self,
+        change: impl FnOnce(&mut Log) -> Result<T, LogError>,
+    ) -> Result<Option<T>, LogError> {
         self.with_state(|state| change(&mut state.log))
     }
 

@@ -223,6 +223,7 @@ impl Partition {
     fn write_push(&self, follow_id: FollowId, push: &Push, now: TimestampMs) -> Result<Taken, PushError> {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
+        self.make_room_for_producers(&mut state);
         let log_end = state.log.log_end_offset();
         let Role::Follower(follower) = &state.role else {
             return Err(PushError::NotFollower);

@@ -135,6 +135,7 @@ impl Partition {
         let now = self.shared.clock.now();
         let _writer = self.writer_or_offline().map_err(AppendError::Log)?;
         let mut state = self.lock();
+        self.make_room_for_producers(&mut state);
         state.check_mirrored(epoch, log_end)?;
         if let Some(leader) = state.mirroring_leader(epoch) {
             leader.admit_mirrored()?;

@@ -42,6 +42,7 @@ mod role_tests;
 #[cfg(test)]
 mod slow_disk_tests;
 mod stall;
+mod stored_producers;
 mod tiered;
 mod tiered_recovery;
 mod tiered_retention;

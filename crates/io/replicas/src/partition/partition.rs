@@ -248,7 +248,7 @@ impl Partition {
             end_at_round: log.log_end_offset(),
             is_busy: false,
             offsets: LogOffsets::of(&log, high_watermark),
-            producer_memory: ProducerMemory::of(log.producers(), shared.client_memory()),
+            producer_memory: ProducerMemory::of(&log, shared.client_memory()),
             log,
             health: Arc::clone(&health),
             settings: Arc::clone(&settings),

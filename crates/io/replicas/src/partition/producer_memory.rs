@@ -1,12 +1,15 @@
 //! Keeps the producers of all replicas within the memory for client state (PID-4).
 //!
-//! A broker counts the producers of its followers, too. So in an even cluster all leaders refuse new producers before any
-//! follower is overfull. A follower must still shed states if it has less memory than its leaders, or copies a long log.
+//! `stored_producers` moves idle ones to disk, which needs [`Level::RETRIES`]. Below that level, leaders refuse new
+//! producers until others expire. A broker counts the producers of its followers, too, so in an even cluster no follower
+//! is overfull by then. One that is must shed states, because it can't refuse batches.
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use metadata::levels::Level;
 use partition::AdmissionRefusal;
-use partition::producer_state::{Arrival, Newcomers, ProducerStates};
+use partition::producer_state::{Arrival, Newcomers};
+use storage::Log;
 use types::{ProducerIdAndEpoch, TimestampMs};
 
 use super::partition::{Partition, Role, State};
@@ -15,36 +18,36 @@ use crate::client_memory::{ClientMemory, CountedState, Pressure};
 
 /// The memory of one producer with five batches in one replica.
 pub(super) const PRODUCER_BYTES: usize = 320;
-/// A replica with more producers removes its idle ones even if memory is free, because each snapshot lists them all.
-const MANY_PRODUCERS: usize = 100_000;
-/// The least time between two snapshots after removals. Each one is written under the partition's lock.
-const SNAPSHOT_PAUSE_MS: i64 = 55_000;
+/// A replica with more producers stores its idle ones even if memory is free, because each snapshot lists them all.
+pub(super) const MANY_PRODUCERS: usize = 100_000;
+/// A replica with more producers is overfull. A start reads no snapshot above 64 MiB, and a producer takes up to 230 bytes.
+const PRODUCERS_MAX: usize = 280_000;
+/// A leader that can't store producers refuses new ones earlier, because they expire at other times on its followers.
+const ADMITTED_MAX: usize = 250_000;
 
 /// One replica's part of the memory.
 #[derive(Debug)]
 pub(super) struct ProducerMemory {
     counted: CountedState,
     newcomers: Newcomers,
-    next_snapshot_at: TimestampMs,
+    /// Whether the replica is overfull, and has to store producers before its next append.
+    pub(super) must_store: bool,
 }
 
 impl ProducerMemory {
-    pub(super) fn of(producers: &ProducerStates, memory: &ClientMemory) -> Self {
-        note_if_crowded(producers, memory);
+    pub(super) fn of(log: &Log, memory: &ClientMemory) -> Self {
+        note_if_crowded(log, memory);
         Self {
-            counted: memory.count(Producers, producers.len() * PRODUCER_BYTES),
+            counted: memory.count(Producers, log.producers().len() * PRODUCER_BYTES),
             newcomers: Newcomers::default(),
-            next_snapshot_at: TimestampMs(0),
+            must_store: false,
         }
     }
 }
 
-fn is_crowded(producers: &ProducerStates) -> bool {
-    producers.len() > MANY_PRODUCERS || producers.has_shed()
-}
-
-fn note_if_crowded(producers: &ProducerStates, memory: &ClientMemory) {
-    if is_crowded(producers) {
+fn note_if_crowded(log: &Log, memory: &ClientMemory) {
+    let is_crowded = log.producers().len() > MANY_PRODUCERS || log.has_stored_producers();
+    if is_crowded && !memory.any_crowded_replica.load(Relaxed) {
         memory.any_crowded_replica.store(true, Relaxed);
     }
 }
@@ -61,9 +64,13 @@ impl State {
 
 impl Partition {
     /// The producers that each replica may always have. So a flood in one topic doesn't lock producers out of others.
-    fn guaranteed_producers(&self) -> usize {
+    pub(super) fn guaranteed_producers(&self) -> usize {
         let bytes = usize::try_from(self.shared.client_memory().headroom_bytes()).unwrap_or(usize::MAX);
         bytes / self.shared.image.load().replicas_on(self.shared.local).max(1) / PRODUCER_BYTES
+    }
+
+    pub(super) fn may_store_producers(&self) -> bool {
+        self.shared.image.load().level() >= Level::RETRIES
     }
 
     /// Refuses the batch of an unknown producer if there is no memory for its state.
@@ -83,7 +90,9 @@ impl Partition {
             state.producer_count(),
         );
         let has_room = || {
-            memory.has_room(Producers, producers.may_have_forgotten(producer.id)) || count < self.guaranteed_producers()
+            let is_returning = producers.may_have_forgotten(producer.id);
+            (memory.has_room(Producers, is_returning) || count < self.guaranteed_producers())
+                && (count < ADMITTED_MAX || self.may_store_producers())
         };
         let batch = Arrival { producer, sequence, at };
         let admitted = state.producer_memory.newcomers.admit(producers, batch, has_room);
@@ -95,47 +104,30 @@ impl Partition {
         let (memory, count) = (self.shared.client_memory(), state.producer_count());
         let has_grown = count * PRODUCER_BYTES > state.producer_memory.counted.bytes();
         state.producer_memory.counted.set(count * PRODUCER_BYTES);
-        while has_grown && !state.takes_produced_batches() && memory.pressure(Producers) == Pressure::Overfull {
+        if has_grown && self.may_store_producers() {
+            state.log.allow_stored_producers();
+            state.producer_memory.must_store = self.is_overfull(state);
+        } else if has_grown && !state.takes_produced_batches() {
+            self.shed_producers(state);
+        }
+        note_if_crowded(&state.log, memory);
+    }
+
+    fn is_overfull(&self, state: &State) -> bool {
+        let (count, pressure) = (state.producer_count(), self.shared.client_memory().pressure(Producers));
+        count > PRODUCERS_MAX || (pressure == Pressure::Overfull && count > self.guaranteed_producers())
+    }
+
+    fn shed_producers(&self, state: &mut State) {
+        while self.is_overfull(state) {
             let before = state.producer_count();
-            let kept = self.guaranteed_producers().max(before * 7 / 8);
+            let kept = self.guaranteed_producers().min(ADMITTED_MAX).max(before * 7 / 8);
             state.log.producers_mut().shed(kept);
             let after = state.producer_count();
             state.producer_memory.counted.set(after * PRODUCER_BYTES);
             if after == before {
                 break;
             }
-        }
-        note_if_crowded(state.log.producers(), memory);
-    }
-
-    /// Removes the producers whose last write was before `until`, if memory is short or the replica has very many.
-    /// Blocks on the disk.
-    pub(crate) fn remove_idle_producers(&self, until: TimestampMs, is_memory_short: bool) {
-        let is_wanted = |state: &State| {
-            let has_many = is_memory_short && state.producer_count() > self.guaranteed_producers() / 2;
-            !state.retired && (has_many || is_crowded(state.log.producers()))
-        };
-        if !is_wanted(&self.lock()) {
-            return;
-        }
-        let Ok(_writer) = self.writer_or_offline() else { return };
-        let mut state = self.lock();
-        if !is_wanted(&state) {
-            return;
-        }
-        // An age is never negative, so an expiration of 0 ms would also remove the later ones.
-        state.guards.expire(until, 1);
-        let has_shed = state.log.producers().has_shed();
-        let has_changed = state.log.producers_mut().expire(until, 1) > 0 || has_shed;
-        let now = self.shared.steady.now();
-        if !has_changed || now < state.producer_memory.next_snapshot_at {
-            return;
-        }
-        // Without a new snapshot, the replay after a crash would bring all these producers back.
-        state.producer_memory.next_snapshot_at = now.plus_ms(SNAPSHOT_PAUSE_MS);
-        if let Err(error) = state.log.write_producer_snapshot() {
-            drop(state);
-            self.report_fault(&error);
         }
     }
 }

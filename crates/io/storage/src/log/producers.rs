@@ -8,6 +8,8 @@
 //! which transaction markers are uncommitted (LSO-2). If a snapshot is damaged, it is removed and the previous snapshot is
 //! loaded instead.
 //!
+//! A snapshot has only the producers in memory. `stored_producers` has the others.
+//!
 //! A replay that meets damaged batches leaves incomplete states. They get no snapshot, and are replayed after the repair.
 
 use bytes::Bytes;
@@ -20,7 +22,8 @@ use crate::atomic_file::read_file;
 use crate::file_names::SNAPSHOT;
 use crate::log::Log;
 use crate::log::read_outcome::ReadRequest;
-use crate::log::snapshots::Snapshots;
+use crate::log::snapshots::{Snapshots, snapshot_offsets};
+use crate::log::stored_producers::{StoreTask, StoredFiles};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 use crate::segment::AbortedTransaction;
@@ -34,9 +37,9 @@ const SNAPSHOT_INTERVAL_BYTES: u64 = 16 << 20;
 const PERIODIC_INTERVAL_BYTES: u64 = 2 << 20;
 const PERIODIC_BYTES_PER_PRODUCER: u64 = 1 << 10;
 
-/// A replay adds at most this many producers to those of its snapshot, and sheds the oldest ones beyond that (PID-4). The
-/// batches of one snapshot interval have fewer.
-const REPLAYED_PRODUCERS_MAX: usize = 250_000;
+/// A replay adds at most this many producers to those of its snapshot, and stores or sheds the oldest ones beyond that
+/// (PID-4). The batches of one snapshot interval have fewer.
+const REPLAYED_PRODUCERS_MAX: usize = if cfg!(test) { 1_000 } else { 250_000 };
 
 /// The producer states of one log, and the bookkeeping for their snapshots.
 #[derive(Debug, Default)]
@@ -46,6 +49,7 @@ pub(crate) struct LogProducers {
     /// The partition's high watermark, as last reported to the log. It may lag.
     high_watermark: Offset,
     pub(super) snapshots: Snapshots,
+    pub(super) stored: StoredFiles,
     /// The bytes of all batches that were appended or replayed.
     pub(super) applied_bytes: u64,
     /// The value of `applied_bytes` at the newest snapshot.
@@ -82,8 +86,23 @@ impl LogProducers {
 
     /// Goes on like a replica that has started at the log start offset. A repair replaces damage below that offset with an
     /// empty batch, and the damage may have ended transactions or continued sequences.
-    fn forget_all(&mut self) {
+    fn forget_all(&mut self, files: &LogFiles) -> Result<(), LogError> {
         self.states.forget_all();
+        self.forget_stored(files)
+    }
+
+    fn forget_stored(&mut self, files: &LogFiles) -> Result<(), LogError> {
+        if self.stored.is_empty() {
+            return Ok(());
+        }
+        self.clear_files(files)
+    }
+
+    /// Removes the snapshots, and then the stored producers that they rely on (STORED-1).
+    pub(super) fn clear_files(&mut self, files: &LogFiles) -> Result<(), LogError> {
+        self.snapshots.set(snapshot_offsets(&files.names()?));
+        self.snapshots.remove(files, |_| true)?;
+        self.stored.clear(files)
     }
 
     pub(crate) fn high_watermark(&self) -> Offset {
@@ -163,8 +182,7 @@ impl LogProducers {
         self.unreplicated = UnreplicatedTransactions::default();
         (self.incomplete_from, self.undecided_from) = (None, None);
         self.high_watermark = Offset::ZERO;
-        self.snapshots.list(files)?;
-        self.snapshots.remove(files, |_| true)
+        self.clear_files(files)
     }
 
     /// Loads the newest usable snapshot at or below `at_most` and returns its offset. Removes damaged snapshots. Also
@@ -182,19 +200,25 @@ impl LogProducers {
         // All offsets below the first segment are committed, because a segment is deleted only if all its records are
         // committed.
         let committed = self.high_watermark.max(first_base_offset);
-        let offsets = self.snapshots.list(files)?;
+        let names = files.names()?;
+        if !self.stored.list(files, &names)? {
+            return self.clear_files(files).map(|()| None);
+        }
+        let offsets = snapshot_offsets(&names);
+        self.snapshots.set(offsets.clone());
         if offsets.last().is_some_and(|newest| *newest > at_most) {
             self.snapshots.remove(files, |offset| offset > at_most)?;
             // Other batches may take these offsets, so no later start may find the snapshots again.
             ignore_passing(files.sync_names())?;
         }
+        self.stored.truncate(files, at_most)?;
         for offset in offsets.into_iter().rev().filter(|offset| *offset <= at_most) {
             let path = files.path(offset, SNAPSHOT);
             let content = read_file(files.fs(), &path).during("read", &path)?.unwrap_or_default();
             match decode_snapshot(&content) {
                 Ok(entries) if !is_snapshot_usable(&entries, offset, committed) => {}
                 // The deleted segments may have ended this snapshot's transactions, and continued its sequences.
-                Ok(_) if offset < first_base_offset => return Ok(None),
+                Ok(_) if offset < first_base_offset => break,
                 Ok(entries) => {
                     self.states.load(entries, now);
                     return Ok(Some(offset));
@@ -205,7 +229,8 @@ impl LogProducers {
                 }
             }
         }
-        Ok(None)
+        // The stored states are outdated if a producer's later batches were in deleted segments.
+        self.forget_stored(files).map(|()| None)
     }
 }
 
@@ -335,7 +360,7 @@ impl Log {
             self.producers.applied_bytes += header.size_bytes() as u64;
             let is_filler = header.record_count == 0 && !header.has_producer_id();
             if is_filler && (from..self.log_start_offset).contains(&header.base_offset) {
-                self.producers.forget_all();
+                self.producers.forget_all(&self.files)?;
             }
             if header.base_offset < from || !header.has_producer_id() {
                 continue;
@@ -349,8 +374,20 @@ impl Log {
             if self.producers.on_batch(header, &bytes, now).is_some() {
                 self.on_high_watermark(self.producers.high_watermark);
             }
-            self.producers.states.shed(most_producers);
+            if self.producers.states.len() > most_producers {
+                self.store_or_shed(most_producers, now)?;
+            }
         }
         Ok(next)
+    }
+
+    /// Sheds only if the format level or a full disk rules out a file.
+    fn store_or_shed(&mut self, most_producers: usize, now: TimestampMs) -> Result<(), LogError> {
+        match self.store_task(usize::MAX, now, 0).map(StoreTask::run) {
+            Some(Ok(stored)) => self.on_producers_stored(stored),
+            Some(Err(error)) if !error.is_passing() => return Err(error),
+            Some(Err(_)) | None => self.producers.states.shed(most_producers / 8 * 7),
+        }
+        Ok(())
     }
 }

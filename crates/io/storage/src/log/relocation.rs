@@ -31,6 +31,7 @@ use crate::file_names::{
 };
 use crate::file_system::{FileSystem, OpenMode};
 use crate::log::partition_log::ContentVersion;
+use crate::log::stored_producers::is_producers_file;
 use crate::log::{Log, SegmentInfo, partition_metadata};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
@@ -223,6 +224,7 @@ impl LogCopy {
         for name in self.from.names()? {
             let has_suffix = |suffix| parse_segment_file(&name, suffix).is_some();
             if has_suffix(SNAPSHOT)
+                || is_producers_file(&name)
                 || has_suffix(DAMAGED_BYTES)
                 || [ACTIVE_CHECKSUMS, REMOVAL_HORIZON, GAPS, DAMAGED_SEGMENTS, LOST_BELOW].contains(&name.as_str())
             {

@@ -155,6 +155,11 @@ impl Log {
         let uncommitted = repaired.skipped_from(self.producers.high_watermark());
         if let Some(first) = uncommitted.first() {
             self.producers.snapshots.remove(&self.files, |at| at > first.start)?;
+            if self.producers.stored.has_batches_from(first.start) {
+                // A retry of a skipped batch must not count as a duplicate (STORED-3).
+                let reloaded = self.reload_producers(first.start, now);
+                self.poisoning(reloaded)?;
+            }
         }
         if !self.install_cleaned(group)?.0 {
             return Ok(false);

@@ -48,14 +48,7 @@ struct Known {
 }
 
 impl Snapshots {
-    /// Reads the offsets from the directory, and returns them in ascending order.
-    pub(super) fn list(&self, files: &LogFiles) -> Result<Vec<Offset>, LogError> {
-        let offsets = snapshot_offsets(&files.names()?);
-        self.0.lock().offsets.clone_from(&offsets);
-        Ok(offsets)
-    }
-
-    /// Takes the ascending offsets from a summary.
+    /// Takes the ascending offsets from the directory's names, or from a summary.
     pub(super) fn set(&self, offsets: Vec<Offset>) {
         self.0.lock().offsets = offsets;
     }

@@ -74,8 +74,6 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The pause before each pass of the scrub over a log directory. Kafka doesn't have this setting.";
     "klamm.memory.limit.bytes": Long = null, AtLeast(67_108_864); ReadOnly Acts;
         "The memory that the node may use. By default, the limit of its cgroup, or else the memory of the machine. Kafka doesn't have this setting.";
-    "klamm.producer.retry.window.ms": Long = "600000", AtLeast(1000); ReadOnly Acts;
-        "How long an idle producer's state stays while memory is short. Keep it above the producers' delivery.timeout.ms. Kafka doesn't have this setting.";
     "klamm.schema.registry.client.listener": String = null, Any; ReadOnly Acts;
         "For each address of the schema registry, the name of the listener whose certificate and users it has. By default the best protected one. Kafka doesn't have this setting.";
     "klamm.schema.registry.listener": String = null, Any; ReadOnly Acts;

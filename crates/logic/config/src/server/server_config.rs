@@ -91,8 +91,6 @@ pub struct LogConfig {
     pub recovery_threads_per_data_dir: u32,
     /// How often the state of expired idempotent producers is removed.
     pub producer_id_expiration_check_interval: Duration,
-    /// `klamm.producer.retry.window.ms`.
-    pub producer_retry_window: Duration,
     /// Whether logs are compacted.
     pub cleaner_enable: bool,
     /// The pause before each pass of the scrub over a log directory.
@@ -451,7 +449,6 @@ fn read_log(reader: &Reader<'_>) -> LogConfig {
         log_start_offset_checkpoint_interval: reader.milliseconds("log.flush.start.offset.checkpoint.interval.ms"),
         high_watermark_checkpoint_interval: reader.milliseconds("replica.high.watermark.checkpoint.interval.ms"),
         recovery_threads_per_data_dir: reader.size("num.recovery.threads.per.data.dir").unwrap_or(1).max(1),
-        producer_retry_window: reader.milliseconds("klamm.producer.retry.window.ms"),
         producer_id_expiration_check_interval: reader.milliseconds("producer.id.expiration.check.interval.ms"),
         cleaner_enable: reader.boolean("log.cleaner.enable"),
         scrub_interval: reader.milliseconds("klamm.log.scrub.interval.ms"),

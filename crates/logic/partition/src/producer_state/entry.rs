@@ -9,6 +9,9 @@ use super::overtaken::Overtaken;
 /// (`max.in.flight.requests.per.connection`), so under one leader a retry is always for one of them.
 pub const BATCHES_RETAINED: usize = 5;
 
+/// Sequences repeat after twice as many records.
+const DISTANCE_MAX: i64 = 1 << 30;
+
 /// An appended batch of a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchMetadata {
@@ -72,6 +75,14 @@ impl BatchMetadata {
     #[must_use]
     pub fn first_offset(&self) -> Offset {
         self.last_offset.plus(-i64::from(self.offset_delta))
+    }
+
+    /// Whether the sequences lead from this batch to `last`. Once they have wrapped or begun again, a new batch could
+    /// have those of an old one, and must not count as its retry.
+    pub(super) fn is_behind(&self, last: Self) -> bool {
+        let offsets = last.last_offset.0 - self.last_offset.0;
+        let sequences = last.last_sequence.wrapping_sub(self.last_sequence) & i32::MAX;
+        offsets < DISTANCE_MAX && i64::from(sequences) <= offsets
     }
 }
 
@@ -168,6 +179,22 @@ impl ProducerEntry {
         let kept: Vec<BatchMetadata> = self.batches().copied().filter(keeps).collect();
         (self.last, self.earlier) = (NO_BATCH, None);
         kept.into_iter().for_each(|batch| self.push(batch));
+    }
+
+    /// Adds what only an earlier state of the same producer has: its batches, and the coordinator's epoch.
+    pub(super) fn add_earlier(&mut self, earlier: &Self) {
+        self.coordinator_epoch = self.coordinator_epoch.max(earlier.coordinator_epoch);
+        if self.producer_epoch != earlier.producer_epoch || self.batches().count() == BATCHES_RETAINED {
+            return;
+        }
+        let own: Vec<BatchMetadata> = self.batches().copied().collect();
+        let precedes = |batch: &&BatchMetadata| {
+            let first = own.first();
+            first.is_none_or(|first| batch.last_offset < first.last_offset && batch.is_behind(*first))
+        };
+        (self.last, self.earlier) = (NO_BATCH, None);
+        let batches = earlier.batches().filter(precedes).chain(&own);
+        batches.for_each(|batch| self.push(*batch));
     }
 
     /// Adds the batch from `row`, a later entry of the same producer in a snapshot file. The file has one entry for

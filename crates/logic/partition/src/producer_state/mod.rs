@@ -4,10 +4,10 @@
 //!   the producer's last five, or was among them at a recent change of leaders (`overtaken`).
 //! - PID-2: a producer's batches are appended in the order of their sequences.
 //! - PID-3: once a producer id has written with a newer epoch, its older epochs can't write.
-//! - PID-4: a lack of memory never lets a retry be appended twice. A leader removes only producers that have been idle
-//!   for the retry window (`retry_window`), and makes new ones wait (`newcomers`). A replica that can't refuse batches may
-//!   shed younger states. It then refuses these producers until their window has passed. A producer with an open
-//!   transaction is never removed, because the last stable offset depends on that transaction.
+//! - PID-4: a lack of memory never lets a retry be appended twice before its producer expires. A replica moves idle
+//!   producers to disk (`stored`), and a leader makes new ones wait until there is room (`newcomers`). A follower or a
+//!   replay that may not use the disk sheds states instead, and the replica refuses these producers until they expire.
+//!   A producer with an open transaction stays in memory, because the last stable offset depends on that transaction.
 //! - PID-5: an unknown producer must start at sequence 0, unless its state may have been removed. Removal is ruled out
 //!   if two conditions hold. The producer id was allocated after this replica opened its log, and it is higher than
 //!   every id that the replica has removed. A marker alone doesn't make a producer's sequence known.
@@ -25,9 +25,9 @@ mod check;
 mod entry;
 mod newcomers;
 mod overtaken;
-mod retry_window;
 mod snapshot;
 mod states;
+mod stored;
 #[cfg(test)]
 mod tests;
 
@@ -35,6 +35,6 @@ pub(crate) use check::check_producer_epoch;
 pub use check::{Admission, SequenceError};
 pub use entry::{BATCHES_RETAINED, BatchMetadata, ProducerEntry};
 pub use newcomers::{Arrival, Newcomers};
-pub use retry_window::RetryWindow;
 pub use snapshot::{SnapshotError, decode_snapshot, encode_snapshot};
 pub use states::{CompletedTransaction, ProducerStates};
+pub use stored::{StoredHeader, StoredProducer};

@@ -3,7 +3,7 @@
 //! Memory may become free between two batches that are in flight together. The second one must not overtake the first,
 //! but there is no memory to remember each refused producer. So the leader remembers only the lowest id that it has
 //! refused in the last seconds. From that id on, an unknown producer must begin with sequence 0. Older producers,
-//! whose state was removed while they were idle, go on.
+//! whose state has expired, go on.
 //!
 //! That time may also end between two batches. It matters only for the few producers that may continue at any sequence
 //! (PID-5), so the leader remembers the first refused batch of these.

@@ -15,8 +15,6 @@ use super::{BATCHES_RETAINED, BatchMetadata};
 const BATCHES_MAX: usize = 3 * BATCHES_RETAINED;
 /// A producer stops sending new batches when the old request fails, so this must only exceed `request.timeout.ms`.
 const KEPT_MS: i64 = 600_000;
-/// Sequences repeat after twice as many records.
-const DISTANCE_MAX: i64 = 1 << 30;
 
 /// The overtaken batches of one producer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -40,13 +38,8 @@ impl Overtaken {
         now.since(self.added_at) >= KEPT_MS
     }
 
-    /// The batches whose sequences lie behind `last`, newest first. Once sequences have wrapped or begun again, a
-    /// new batch could have those of an old one, and must not count as its retry.
+    /// The batches whose sequences lie behind `last`, newest first.
     pub(super) fn behind(&self, last: BatchMetadata) -> impl Iterator<Item = &BatchMetadata> {
-        self.batches.iter().rev().filter(move |batch| {
-            let offsets = last.last_offset.0 - batch.last_offset.0;
-            let sequences = last.last_sequence.wrapping_sub(batch.last_sequence) & i32::MAX;
-            offsets < DISTANCE_MAX && i64::from(sequences) <= offsets
-        })
+        self.batches.iter().rev().filter(move |batch| batch.is_behind(last))
     }
 }

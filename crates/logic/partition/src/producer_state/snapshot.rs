@@ -25,7 +25,7 @@ const VERSION: i16 = 1;
 const CRC_AT: usize = 2;
 const COUNT_AT: usize = 6;
 const ENTRIES_AT: usize = 10;
-const ENTRY_BYTES: usize = 46;
+pub(super) const ENTRY_BYTES: usize = 46;
 
 /// The reason for refusing a snapshot file. The caller deletes the file. It then loads an older one, or replays the
 /// whole log.
@@ -54,31 +54,25 @@ pub fn encode_snapshot(states: &ProducerStates) -> Vec<u8> {
     out.extend(VERSION.to_be_bytes());
     out.extend([0; 4]);
     out.extend([0; 4]);
+    for entry in states.shed_entries().iter().chain(states.entries()) {
+        encode_entry(&mut out, entry);
+    }
     // The count stays far below `i32::MAX`. Each producer has at most five entries, and the node's memory
     // bounds the producers.
-    let mut count = 0_i32;
-    for entry in states.shed_entries().iter().chain(states.entries()) {
-        let mut rows = 0;
-        let mut batches = entry.batches().peekable();
-        while let Some(batch) = batches.next() {
-            let timestamp = if batches.peek().is_some() {
-                batch.timestamp
-            } else {
-                entry.last_timestamp
-            };
-            encode_row(&mut out, entry, Some(batch), timestamp);
-            rows += 1;
-        }
-        if rows == 0 {
-            encode_row(&mut out, entry, None, entry.last_timestamp);
-            rows = 1;
-        }
-        count = count.saturating_add(rows);
-    }
+    let count = i32::try_from((out.len() - ENTRIES_AT) / ENTRY_BYTES).unwrap_or(i32::MAX);
     out[COUNT_AT..ENTRIES_AT].copy_from_slice(&count.to_be_bytes());
     let crc = types::crc32c(&out[COUNT_AT..]);
     out[CRC_AT..COUNT_AT].copy_from_slice(&crc.to_be_bytes());
     out
+}
+
+/// Appends an entry for each of the producer's retained batches, or one without a batch.
+pub(super) fn encode_entry(out: &mut Vec<u8>, entry: &ProducerEntry) {
+    let mut batches = entry.batches().peekable();
+    while let Some(batch) = batches.next().filter(|_| batches.peek().is_some()) {
+        encode_row(out, entry, Some(batch), batch.timestamp);
+    }
+    encode_row(out, entry, entry.last_batch(), entry.last_timestamp);
 }
 
 fn encode_row(out: &mut Vec<u8>, entry: &ProducerEntry, batch: Option<&BatchMetadata>, timestamp: TimestampMs) {
@@ -133,7 +127,7 @@ fn is_same_producer(entry: &ProducerEntry, row: &ProducerEntry) -> bool {
     entry.producer_id == row.producer_id && entry.producer_epoch == row.producer_epoch
 }
 
-fn decode_entry(raw: &[u8]) -> Option<ProducerEntry> {
+pub(super) fn decode_entry(raw: &[u8]) -> Option<ProducerEntry> {
     let mut entry = ProducerEntry::new(ProducerId(i64::from_be_bytes(field(raw, 0)?)));
     entry.producer_epoch = ProducerEpoch(i16::from_be_bytes(field(raw, 8)?));
     let last_sequence = i32::from_be_bytes(field(raw, 10)?);
@@ -155,6 +149,6 @@ fn decode_entry(raw: &[u8]) -> Option<ProducerEntry> {
     Some(entry)
 }
 
-fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
+pub(super) fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
     bytes.get(at..)?.first_chunk().copied()
 }

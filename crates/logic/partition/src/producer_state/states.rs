@@ -1,12 +1,12 @@
 //! The states of all producers of one partition.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::ops::{Bound, Range};
 
 use records::{BatchHeader, EndTransactionMarker};
 use types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
 
-use super::{BatchMetadata, ProducerEntry};
+use super::{BatchMetadata, ProducerEntry, StoredProducer};
 
 /// A transaction that a marker has ended, for the transaction index and the last stable offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,6 +27,8 @@ struct Known {
     /// When the producer last wrote a batch, by this replica's clock. Expiration counts from this time. Kafka uses the
     /// record timestamps instead, so in Kafka a producer that copies old records can expire while it is writing.
     seen: TimestampMs,
+    /// Whether the entry has all that the producer's stored state can add.
+    is_recalled: bool,
 }
 
 /// What remains of the states that were removed although their producers may still retry (PID-4).
@@ -202,7 +204,7 @@ impl ProducerStates {
             epoch_start: self.epoch_start.filter(|start| start.offset < offset),
             ..Self::new()
         };
-        for (id, Known { entry, seen }) in &self.producers {
+        for (id, Known { entry, seen, .. }) in &self.producers {
             if entry.batches().next().is_some_and(|first| first.last_offset >= offset) {
                 // Its sequence at `offset` is unknown. An entry without batches would demand sequence 0.
                 continue;
@@ -267,6 +269,56 @@ impl ProducerStates {
         expired
     }
 
+    /// The producers without an open transaction whose last write is at least `idle_ms` away from `now`, oldest first.
+    /// It may be in the future, so that no memory stays taken after the clock was set back.
+    pub fn idle_for(&self, now: TimestampMs, idle_ms: i64) -> impl Iterator<Item = ProducerId> {
+        let after = |time| (time, ProducerId(i64::MAX));
+        let past = self.idle.range(..=after(now.plus_ms(-idle_ms)));
+        let future = (Bound::Excluded(after(now.plus_ms(idle_ms))), Bound::Unbounded);
+        past.chain(self.idle.range(future)).map(|(_, id)| *id)
+    }
+
+    /// The first `count` states of [`Self::idle_for`], in the order of their ids.
+    #[must_use]
+    pub fn to_store(&self, count: usize, now: TimestampMs, idle_ms: i64) -> Vec<StoredProducer> {
+        let mut ids = Vec::from_iter(self.idle_for(now, idle_ms).take(count));
+        ids.sort_unstable();
+        let known = ids.iter().filter_map(|id| self.producers.get(id));
+        let stored = known.map(|known| StoredProducer {
+            entry: known.entry.clone(),
+            seen: known.seen,
+        });
+        stored.collect()
+    }
+
+    /// Removes producers whose states are on disk. They count as forgotten (PID-5), because they expire there unnoticed.
+    pub fn on_stored(&mut self, ids: &[ProducerId]) {
+        for id in ids {
+            if let Some(known) = self.producers.get(id) {
+                self.forget(known.seen, *id);
+            }
+        }
+    }
+
+    /// Whether a stored state could change the check of this producer's batches. That of a shed producer is outdated.
+    #[must_use]
+    pub fn needs_recall(&self, producer_id: ProducerId) -> bool {
+        let known = self.producers.get(&producer_id);
+        !known.is_some_and(|known| known.is_recalled) && !self.may_have_shed(producer_id)
+    }
+
+    /// Adds the producer's stored state, if it has one.
+    pub fn on_recalled(&mut self, producer_id: ProducerId, stored: Option<ProducerEntry>, now: TimestampMs) {
+        match (self.producers.get_mut(&producer_id), stored) {
+            (Some(known), Some(stored)) => known.entry.add_earlier(&stored),
+            (None, Some(stored)) => self.change(producer_id, now, |entry| *entry = stored),
+            (_, None) => {}
+        }
+        if let Some(known) = self.producers.get_mut(&producer_id) {
+            known.is_recalled = true;
+        }
+    }
+
     /// Removes the producers that have been idle for longest, whatever their age, until `kept` are left besides those
     /// with an open transaction. Until their states would have expired, [`Self::may_have_shed`] holds for them.
     pub fn shed(&mut self, kept: usize) {
@@ -318,6 +370,7 @@ impl ProducerStates {
         let known = self.producers.entry(producer_id).or_insert_with(|| Known {
             entry: ProducerEntry::new(producer_id),
             seen: now,
+            is_recalled: false,
         });
         if let Some(first_offset) = known.entry.current_txn_first_offset {
             self.open.remove(&first_offset);

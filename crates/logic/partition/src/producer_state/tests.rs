@@ -8,6 +8,8 @@ use super::*;
 
 #[path = "overtaken_tests.rs"]
 mod overtaken;
+#[path = "stored_tests.rs"]
+mod stored;
 
 const NOW: TimestampMs = TimestampMs(1_000_000);
 const PID: i64 = 7;

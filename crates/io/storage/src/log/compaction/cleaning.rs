@@ -31,6 +31,7 @@ use crate::file_names::TXN_INDEX;
 use crate::log::EpochEntry;
 use crate::log::compaction::cleaned_group::{CleanedGroup, Replaced};
 use crate::log::durability::LogVersion;
+use crate::log::stored_producers::StoredFiles;
 use crate::log_config::{CompactionConfig, LogConfig};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
@@ -63,6 +64,8 @@ pub struct Cleaning {
     /// The last offset of each producer's newest batch. Compaction keeps the headers of these batches, because they
     /// hold the producers' last sequence numbers.
     pub(crate) last_of_producers: HashMap<ProducerId, Offset>,
+    /// For these producers, it keeps each header that may be the newest. A search for each batch would be too slow.
+    pub(crate) stored_producers: StoredFiles,
     /// All segments below this compaction pass's end offset, oldest first.
     pub(crate) segments: Vec<Source>,
     /// How many of `segments` the current stage (collecting keys, or rewriting) has finished.
@@ -334,7 +337,15 @@ impl Cleaning {
             }
         }
         let ends_group = writing.at + 1 == writing.count && writing.scan.is_at_end();
-        let ends_sequence = self.last_of_producers.get(&header.producer_id) == Some(&header.last_offset());
+        let ends_sequence = match self.last_of_producers.get(&header.producer_id) {
+            Some(last) => *last == header.last_offset(),
+            None => {
+                !header.is_control()
+                    && self
+                        .stored_producers
+                        .may_end_with(header.producer_id, header.last_offset())
+            }
+        };
         writing.unread_bytes = writing.unread_bytes.saturating_sub(batch.bytes.len() as u64);
         let room = self
             .output_bytes_max

@@ -114,6 +114,7 @@ impl Log {
                 all_in_sync: input.all_in_sync,
             },
             last_of_producers: last_of_producers.collect(),
+            stored_producers: self.producers.stored.clone(),
             // Skip the already compacted segments, because keys are collected only from the dirty ones.
             done: self.segments.closed_below(first_dirty),
             output_bytes_max: u64::from(i32::MAX.unsigned_abs()),

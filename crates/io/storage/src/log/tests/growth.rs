@@ -50,7 +50,10 @@ fn rolls_and_flushes_prune_snapshots_without_listing_the_directory() {
     fill(&mut log, 100, 1);
     log.flush_now().unwrap();
     disk.heal();
-    assert_eq!(log.producers.snapshots.list(&log.files).unwrap().len(), 4);
+    assert_eq!(
+        crate::log::snapshots::snapshot_offsets(&log.files.names().unwrap()).len(),
+        4
+    );
 }
 
 const MIB: u64 = 1 << 20;

@@ -23,6 +23,7 @@ mod reads;
 mod relocation;
 mod removal;
 mod restarts;
+mod stored_producers;
 mod summaries;
 mod times;
 mod transactions;

@@ -11,6 +11,9 @@ use cluster::{Cluster, TopicSpec, wait_until};
 /// The metrics of the current build. The tests in `metrics` check this list against the metrics that nodes serve.
 const METRICS: &str = include_str!("../../../../../klamm/src/metrics/names.txt");
 
+/// What was removed on purpose. The changelog explains each line. A node only warns of an unknown setting.
+const REMOVED: [&str; 1] = ["setting broker klamm.producer.retry.window.ms"];
+
 #[test]
 fn nothing_of_an_earlier_release_is_gone() {
     let read = |release| fs::read_to_string(format!("../../../tests/upgrade/{release}/interface.txt")).unwrap();
@@ -18,7 +21,7 @@ fn nothing_of_an_earlier_release_is_gone() {
     let released: BTreeSet<&str> = lists.iter().flat_map(|list| list.lines()).collect();
     let build = Build::start();
     let gone: Vec<&str> = released.into_iter().filter(|line| !build.has(line)).collect();
-    assert!(gone.is_empty(), "released names must stay: {gone:#?}");
+    assert_eq!(gone, REMOVED, "released names must stay");
 
     for absent in [
         "command topic absent: --help",
