@@ -114,6 +114,9 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     let has_run = data.join("node1.properties").exists();
     let is_blank = (1..=arguments.nodes).all(|id| !data.join(format!("node{id}")).exists());
     let security = security(arguments, &layout, &data, has_run)?;
+    if !arguments.ephemeral {
+        sync_settings(&data).with_context(|| format!("can't sync the files in {}", data.display()))?;
+    }
     let registry = DevRegistry::plan(&arguments.registry, &overrides, &layout, arguments.secure)?;
     let mut connection = Connection::to(layout.servers().join(","), ANSWER_WITHIN);
     if let Some(security) = &security {
@@ -230,6 +233,19 @@ fn security(
         .secure
         .then(|| LocalSecurity::prepare(data, &layout.servers()))
         .transpose()
+}
+
+/// Syncs the ports, certificates and passwords, which the nodes' data will depend on.
+fn sync_settings(data: &Path) -> io::Result<()> {
+    let security = data.join(local_security::FOLDER);
+    let mut paths = vec![data.join(processes::PORTS_FILE), data.to_owned()];
+    if security.exists() {
+        for entry in fs::read_dir(&security)? {
+            paths.push(entry?.path());
+        }
+        paths.push(security);
+    }
+    paths.iter().try_for_each(|path| fs::File::open(path)?.sync_all())
 }
 
 /// The settings of the first node. The other nodes differ only in ids, ports and directories.

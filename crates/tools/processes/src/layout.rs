@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::ports::{claim, free_ports};
 
 /// The file in the cluster's data folder that stores the nodes' ports.
-const FILE: &str = "ports.json";
+pub const PORTS_FILE: &str = "ports.json";
 
 /// The port that `klamm healthcheck` asks by default.
 const USUAL_HTTP_PORT: u16 = 9_644;
@@ -59,12 +59,21 @@ pub enum PortChoice {
 impl Layout {
     /// Reads the layout of an existing cluster in this data directory, or creates a new one.
     pub fn of(data: &Path, count: u16, choice: PortChoice) -> anyhow::Result<Self> {
-        let path = data.join(FILE);
-        if let Ok(text) = fs::read_to_string(&path) {
+        let path = data.join(PORTS_FILE);
+        // A power cut before the file's sync can leave it empty or full of zeroes.
+        let is_lost = |text: &String| text.bytes().all(|byte| byte == 0);
+        if let Some(text) = fs::read_to_string(&path).ok().filter(|text| !is_lost(text)) {
             let layout: Self =
                 serde_json::from_str(&text).with_context(|| format!("{} is not valid", path.display()))?;
             layout.check(data, count)?;
             return Ok(layout);
+        }
+        if path.exists() {
+            let has_node = |id: &usize| data.join(format!("node{id}")).exists();
+            match (1..=usize::from(u16::MAX)).take_while(has_node).count() {
+                0 => {}
+                found => check_count(data, found, count)?,
+            }
         }
         let layout = Self {
             nodes: new_places(count, choice)?,
@@ -95,14 +104,7 @@ impl Layout {
     }
 
     fn check(&self, data: &Path, count: u16) -> anyhow::Result<()> {
-        if self.nodes.len() != usize::from(count) {
-            bail!(
-                "{} contains a cluster of {} nodes: start it with --nodes {}, or choose another --data",
-                data.display(),
-                self.nodes.len(),
-                self.nodes.len()
-            );
-        }
+        check_count(data, self.nodes.len(), count)?;
         for port in self.nodes.iter().flat_map(NodePlace::ports) {
             if !is_free(port) {
                 bail!("port {port} is in use: is this cluster already running?");
@@ -126,6 +128,16 @@ impl NodePlace {
     fn ports(&self) -> [u16; 3] {
         [self.client, self.controller, self.http]
     }
+}
+
+fn check_count(data: &Path, found: usize, wanted: u16) -> anyhow::Result<()> {
+    if found != usize::from(wanted) {
+        bail!(
+            "{} contains a cluster of {found} nodes: start it with --nodes {found}, or choose another --data",
+            data.display()
+        );
+    }
+    Ok(())
 }
 
 fn new_places(count: u16, choice: PortChoice) -> anyhow::Result<Vec<NodePlace>> {

@@ -18,7 +18,7 @@ mod trail;
 pub use clock::Clock;
 pub use cluster::LocalCluster;
 pub use disks::{Disk, DiskRole};
-pub use layout::{Layout, NodePlace, PortChoice};
+pub use layout::{Layout, NodePlace, PORTS_FILE, PortChoice};
 pub use node_process::{NodeOptions, NodeProcess};
 pub use ports::free_ports;
 pub use server_process::ServerProcess;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use admin::connection::Connection;
 use admin::text_files::read_text;
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 
 /// The subdirectory of the cluster's data directory that holds the security files.
 pub const FOLDER: &str = "security";
@@ -36,7 +36,7 @@ impl LocalSecurity {
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&folder);
         made.with_context(|| format!("can't create the directory {}", folder.display()))?;
         let files = Self { folder };
-        if !files.authority().exists() || !files.keystore().exists() {
+        if !has_content(&files.authority()) || !has_content(&files.keystore()) {
             let hosts = servers.iter().filter_map(|server| Some(server.rsplit_once(':')?.0));
             let mut hosts: Vec<&str> = hosts.chain(["localhost"]).collect();
             hosts.dedup();
@@ -124,7 +124,19 @@ fn secret(path: &Path) -> Result<String> {
     if !path.exists() {
         write(path, &format!("{:032x}", rand::random::<u128>()))?;
     }
-    Ok(read_text(path)?.trim().to_owned())
+    let secret = read_text(path)?.trim().to_owned();
+    // A new secret wouldn't match the one that the cluster has stored.
+    ensure!(
+        has_content(path),
+        "{} is empty, perhaps after a power cut: write the secret into it again, or choose another --data",
+        path.display()
+    );
+    Ok(secret)
+}
+
+/// Whether the file exists and has more than zeroes. A power cut before its sync can empty it.
+fn has_content(path: &Path) -> bool {
+    fs::read(path).is_ok_and(|bytes| bytes.iter().any(|byte| *byte != 0))
 }
 
 fn jaas(user: &str, password: &str) -> String {

@@ -136,3 +136,45 @@ fn an_input_that_is_closed_during_the_start_is_named() {
         "{done:?}"
     );
 }
+
+#[test]
+fn a_cluster_starts_again_after_a_power_cut_has_emptied_its_unsynced_files() {
+    let data = tempfile::tempdir().unwrap();
+    let dev = |nodes: &str| {
+        let mut command = Command::new(klamm_binary().unwrap());
+        command.args("dev --free-ports --stop-with-stdin --quiet --secure --nodes".split(' '));
+        command.args([nodes, "--data"]).arg(data.path());
+        command
+    };
+    let run = |line: &str| {
+        let output = tempfile::NamedTempFile::new().unwrap();
+        let appended = || File::options().append(true).open(&output).unwrap();
+        let mut dev = dev("3")
+            .stdin(Stdio::piped())
+            .stdout(appended())
+            .stderr(appended())
+            .spawn()
+            .unwrap();
+        let bootstrap = printed(output.path(), "bootstrap.servers=", 1);
+        let done = Command::new(klamm_binary().unwrap())
+            .args(line.split(' '))
+            .args(["--timeout=60s", "-b", &bootstrap, "--command-config"])
+            .arg(data.path().join("security/client.properties"))
+            .output()
+            .unwrap();
+        assert!(dev.wait().unwrap().success() && done.status.success(), "{done:?}");
+        String::from_utf8(done.stdout).unwrap()
+    };
+    let refusal = |nodes| String::from_utf8(dev(nodes).stdin(Stdio::null()).output().unwrap().stderr).unwrap();
+    let empty = |name| fs::write(data.path().join(name), "").unwrap();
+    run("topic create orders --partitions 1");
+
+    for name in ["ports.json", "node1.properties", "security/ca.pem", "security/node.pem"] {
+        empty(name);
+    }
+    assert!(refusal("1").contains("start it with --nodes 3"));
+    assert!(run("topic list").contains("orders"));
+
+    empty("security/admin.password");
+    assert!(refusal("3").contains("admin.password is empty"));
+}
