@@ -116,6 +116,7 @@ section_bucket() {
   install_s3_server
   use_shipped_binary
   check '1,000 seeds with a bucket' cargo xtask sim --release --bucket --seeds 1000
+  check 'the longer histories of replication' cargo test --config .cargo/tests.toml --locked --package model --lib long_history -- --ignored
   check 'the larger model of the tier' cargo test --config .cargo/tests.toml --locked --package model --lib tiering -- --ignored
   step wipes bash tests/bucket/run.sh copied tiered secured directory
   check 'the benchmark of the bucket runs' bash tests/bucket/run.sh bench --small

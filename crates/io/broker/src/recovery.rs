@@ -1,8 +1,9 @@
 //! The first step of a broker's start: recovers the logs, and derives the registration from them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use metadata::proto::{MetadataPosition, RegisterBrokerRequest};
+use metadata::proto::{MetadataPosition, RegisterBrokerRequest, SyncedTopic};
 use replicas::{BrokerIdentity, FoundLogs, LogManager, LogManagerError};
 use types::ProducerId;
 
@@ -101,5 +102,21 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
         previous_incarnation_lives: false,
         highest_producer_id: None,
         has_seen_lost_metadata: false,
+        synced_topics: synced_topics(found),
     }
+}
+
+/// The synced replicas, by topic. The controller needs them only after an unclean shutdown.
+fn synced_topics(found: &FoundLogs) -> Vec<SyncedTopic> {
+    let mut topics = BTreeMap::<&str, BTreeSet<i32>>::new();
+    let is_needed = found.unclean || !found.unclean_partitions.is_empty();
+    for synced in found.synced_partitions.iter().filter(|_| is_needed) {
+        let partitions = topics.entry(synced.topic.as_str()).or_default();
+        partitions.insert(synced.partition.0);
+    }
+    let topic = |(name, partitions): (&str, BTreeSet<i32>)| SyncedTopic {
+        name: name.to_owned(),
+        partitions: partitions.into_iter().collect(),
+    };
+    topics.into_iter().map(topic).collect()
 }

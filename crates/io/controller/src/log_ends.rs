@@ -1,8 +1,7 @@
 //! Log end offsets reported for partitions without a leader.
 //!
-//! LAST-1: if such a partition has no eligible replica, the controller elects a leader only when every member of its last
-//! known ELR has reported. Each report must come from the broker's currently registered process. A missing member could
-//! hold acknowledged records that no other replica has.
+//! LAST-1: the controller compares the logs once enough replicas have reported (`elect_last_known` in `metadata`). Each report
+//! must come from the broker's currently registered process.
 //!
 //! LAST-2: an operator's unclean election compares the reports of the active replicas, so that it loses as little as possible.
 //! It is refused for a partition while a running broker's log can't be compared: a second try costs less than lost records.
@@ -10,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use metadata::control::{is_waiting_for_reports, leaderless_of};
+use metadata::control::{has_enough_reports, leaderless_of};
 use metadata::levels::{Level, Release};
 use metadata::proto::{ElectLastKnownRequest, ElectLeadersRequest, LastKnownItem, LogEndReport, ReplicaLogEnd};
 use metadata::{BrokerRegistration, MetadataImage};
@@ -52,7 +51,7 @@ impl Reports {
 }
 
 impl LogEnds {
-    /// Stores a broker's log end offsets. Returns the partitions for which the whole last known ELR has now reported.
+    /// Stores a broker's log end offsets. Returns the partitions that have enough reports now.
     pub(crate) fn gather(
         &self,
         image: &MetadataImage,
@@ -85,10 +84,10 @@ impl LogEnds {
                     broker_epoch: epoch.0,
                     last_epoch: end.last_epoch,
                     log_end_offset: end.log_end_offset,
+                    details: end.details.clone(),
                 },
             );
-            let has_reported = |member| reported.brokers.contains_key(member);
-            if is_waiting_for_reports(partition) && partition.last_known_elr.iter().all(has_reported) {
+            if has_enough_reports(partition, &|member| reported.brokers.contains_key(&member)) {
                 partitions.push(LastKnownItem {
                     partition: Some(id.into()),
                     reports: reported.brokers.values().cloned().collect(),

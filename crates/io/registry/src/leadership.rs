@@ -34,8 +34,8 @@ impl Registry {
         let registration = image.partition(shard.id).filter(|it| it.leader_epoch == shard.epoch)?;
         let mut asked = Vec::new();
         for &replica in &registration.replicas {
-            let is_listed = registration.isr.contains(&replica) || registration.elr.contains(&replica);
-            if replica != self.config.node_id && (is_listed || shard.partition.waits_for(replica)) {
+            if replica != self.config.node_id && (registration.relies_on(replica) || shard.partition.waits_for(replica))
+            {
                 asked.push(
                     self.calls
                         .call_during(leadership, replica, envelope(Call::ConfirmEpoch(shard.epoch.0))),

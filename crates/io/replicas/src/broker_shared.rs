@@ -209,14 +209,14 @@ impl BrokerShared {
         }
     }
 
-    /// Requests a checkpoint of the log start offsets in a data directory.
-    pub(crate) fn checkpoint_log_starts(&self, directory: usize) {
+    /// Requests a checkpoint of the log start offsets and the promises to sync in a data directory.
+    pub(crate) fn checkpoint_soon(&self, directory: usize) {
         if let Some(moved) = self.log_start_moved.get(directory) {
             moved.notify_one();
         }
     }
 
-    /// Waits for a call of [`Self::checkpoint_log_starts`].
+    /// Waits for a call of [`Self::checkpoint_soon`].
     pub(crate) async fn log_start_moved(&self, directory: usize) {
         match self.log_start_moved.get(directory) {
             Some(moved) => moved.notified().await,

@@ -190,6 +190,10 @@ pub enum Bug {
     JournalFreedEarly,
     /// Committed entries count as durable while the sync of the bypassed records before them still runs.
     AckPastBypass,
+    /// An election compares the leader epochs of the logs' last batches, as release 0.5 does.
+    ElectByLastBatch,
+    /// DeleteRecords is answered although a fenced replica has missed it, as in release 0.5.
+    DeletionNotStored,
 }
 
 impl Bug {

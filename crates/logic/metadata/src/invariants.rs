@@ -12,7 +12,8 @@ use thiserror::Error;
 use types::{BrokerId, TopicIdPartition};
 
 use crate::balance::Spread;
-use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration};
+use crate::image::{FormerMember, LeaderRecovery, MetadataImage, PartitionRegistration};
+use crate::proto::FormerLog;
 
 /// A broken invariant.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -134,6 +135,15 @@ fn check_partition(partition: &PartitionRegistration) -> Result<(), BrokenInvari
     if once.is_empty() {
         return Err(("META-3", "no replica is left that could lead".to_owned()));
     }
+    let mut former = BTreeSet::new();
+    for FormerMember { broker, .. } in &partition.former_members {
+        if !replicas.contains(broker) || partition.is_eligible(*broker) || !former.insert(broker) {
+            return Err((
+                "META-5",
+                format!("{broker} is a former member twice, eligible, or no replica"),
+            ));
+        }
+    }
     let coming_and_going = partition.adding.iter().chain(&partition.removing);
     if coming_and_going.clone().any(|id| !replicas.contains(id)) {
         return Err((
@@ -187,7 +197,8 @@ fn check_change(
                 format!("{leader} was elected, but its disk is full, and another ISR member has free space"),
             ));
         }
-        let clean = old.isr.contains(&leader) || old.elr.contains(&leader);
+        let has_witness = old.former_members.iter().any(|it| it.log == FormerLog::Synced);
+        let clean = old.is_eligible(leader) || has_witness;
         let marked = new.recovery == LeaderRecovery::Recovering || new.isr.len() > 1;
         // A new leader from outside the old ISR is also valid at the end of a reassignment. The old leader added that
         // replica to the ISR, and the same change completed the reassignment and removed the old leader.

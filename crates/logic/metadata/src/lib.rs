@@ -36,8 +36,8 @@ pub use aside_log::{AsideLog, LEADER_LACKED, MOVE_UNCHECKED, TOPIC_REPLACED};
 pub use damaged_copies::{DamagedCopies, PartitionDamage};
 pub use delta::ImageDelta;
 pub use image::{
-    BalancerMove, BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, EntityName, IP,
-    LeaderRecovery, MetadataImage, Mirroring, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage,
+    BalancerMove, BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, EntityName, FormerMember,
+    IP, LeaderRecovery, MetadataImage, Mirroring, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage,
     USER, security_protocol_code,
 };
 pub use inter_broker::inter_broker_feature;

@@ -5,9 +5,11 @@
 //! - VIS-1 to VIS-4 of docs/reference/promises.md. Below its high watermark, each replica's log matches the visible
 //!   records. Every replica returns only visible records to consumers. The current leader's latest offset isn't below a
 //!   visible record (KIP-207).
-//! - ACK: every member of the committed ISR and of the ELR has all visible records, because each may be elected. A
-//!   replica whose host lost power is exempt until it registers again. It serves no client before that, and at the
-//!   registration the controller decides whether the replica may still be elected.
+//! - ACK: every member of the committed ISR and of the ELR has all visible records, because each may be elected. So has a
+//!   witness. A node that is down is exempt if its registration will admit a loss, because it serves nobody before that.
+//!   A record is given up only when no disk has it.
+//! - DEL: the current leader has no record whose deletion was answered.
+//! - MAJORITY: after any power cuts, two replicas of a synced topic get a leader (`comparison`).
 //! - LEAD: an epoch has one leader. A deposed leader can't make records visible. The check of ACK covers this, because
 //!   the new leader would lack those records.
 //! - META: the invariants of the cluster's metadata hold after every metadata record.
@@ -49,8 +51,7 @@ impl World {
         visible.extend_from_slice(rest);
         let has = |node: &&std::sync::Arc<Node>| node.log.starts_with(&visible);
         let copies = self.nodes.iter().filter(has).count();
-        // The number of copies isn't checked after a power cut has lost records, because an acknowledged copy may be
-        // gone.
+        // An acknowledged copy may be gone with a disk, or because the topic doesn't sync.
         if copies < self.settings.min_isr && !self.lost {
             let why = format!(
                 "{} made offset {} visible, which {copies} replicas have",
@@ -77,16 +78,16 @@ impl World {
 
     /// Reads from every replica as a consumer would, using the broker's real fetch rules, and checks the results.
     pub(crate) fn check_reads(&self) -> Result<(), Violation> {
-        let from_start = FetchPosition {
-            offset: Offset::ZERO,
-            leader_epoch: None,
-            last_fetched_epoch: None,
-            from_follower: true,
-        };
         for (node, learned) in self.nodes.iter().zip(self.learned) {
             if !node.alive {
                 continue;
             }
+            let from_start = FetchPosition {
+                offset: offset(node.log.start),
+                leader_epoch: None,
+                last_fetched_epoch: None,
+                from_follower: true,
+            };
             let standing = self.views[learned].standing_of(node.id);
             let Ok(Readable::Records(read)) = node.read_view().fetch(&from_start, &node.log, &standing) else {
                 continue;
@@ -118,6 +119,10 @@ impl World {
             let leads = node.leader().map(|leader| leader.leader_epoch());
             partition.leader == Some(node.id) && leads == Some(partition.leader_epoch)
         });
+        if let Some(node) = current.filter(|node| node.log.start < self.deleted) {
+            let why = format!("{} has {:?}, deleted below {}", node.id, node.log, self.deleted);
+            return Err(Violation::new("DEL", why));
+        }
         match current.map(|node| node.read_view().latest_offset()) {
             Some(Ok(latest)) if latest < offset(self.visible.len()) => {
                 let why = format!("the latest offset is {latest}, visible is {:?}", self.visible);
@@ -131,12 +136,12 @@ impl World {
         let Some(partition) = self.latest().partition() else {
             return Ok(());
         };
-        for id in partition.isr.iter().chain(&partition.elr) {
-            let Some(node) = self.nodes.iter().find(|node| node.id == *id) else {
-                continue;
-            };
-            if !node.dirty && !node.log.starts_with(&self.visible) {
-                let why = format!("{id} is in ISR or ELR and lacks visible records: {partition:?}");
+        for node in self.nodes.iter().filter(|node| partition.relies_on(node.id)) {
+            if !node.will_admit_loss() && !node.log.starts_with(&self.visible) {
+                let why = format!(
+                    "{} has {:?}, visible is {:?}: {partition:?}",
+                    node.id, node.log, self.visible
+                );
                 return Err(Violation::new("ACK", why));
             }
         }

@@ -23,7 +23,7 @@ use types::{BrokerEpoch, BrokerId, PartitionIndex, TimestampMs, TopicIdPartition
 use crate::checks::Violation;
 use crate::fingerprint::Fingerprint;
 
-const TOPIC: &str = "t";
+pub(crate) const TOPIC: &str = "t";
 
 /// The cluster's metadata as it is after one metadata record.
 #[derive(Debug)]
@@ -53,6 +53,10 @@ impl View {
         self.id.and_then(|id| self.image.partition(id))
     }
 
+    pub(crate) fn is_fenced(&self, broker: BrokerId) -> bool {
+        self.image.broker(broker).is_none_or(|broker| broker.fenced)
+    }
+
     /// The broker's epoch if this metadata allows the broker to join the ISR. A real leader decides in the same way.
     pub(crate) fn eligible(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         self.image.eligible_for_isr(self.id?, broker)
@@ -78,7 +82,7 @@ impl ReplicaStanding for Standing<'_> {
     }
 
     fn is_in_sync(&self) -> bool {
-        let fenced = self.view.image.broker(self.broker).is_none_or(|broker| broker.fenced);
+        let fenced = self.view.is_fenced(self.broker);
         let partition = self.view.partition();
         !fenced && partition.is_some_and(|partition| partition.isr.contains(&self.broker))
     }

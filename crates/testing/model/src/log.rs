@@ -13,7 +13,10 @@ pub(crate) struct Record {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Log {
+    /// The records from offset 0. Only the checks may look at the deleted ones.
     pub(crate) records: Vec<Record>,
+    /// The log start offset. It is on the disk as soon as it rises.
+    pub(crate) start: usize,
     /// The number of records that are synced to disk. A power cut removes only later records.
     pub(crate) synced: usize,
     /// A leader epoch that was assigned at the log's end and has no records yet.
@@ -40,8 +43,29 @@ impl Log {
 
     pub(crate) fn truncate_to(&mut self, end: Offset) {
         self.records.truncate(index(end));
+        self.start = self.start.min(self.records.len());
         self.synced = self.synced.min(self.records.len());
         self.assigned = None;
+    }
+
+    /// Deletes the records below `start`, as far as the log reaches.
+    pub(crate) fn delete_below(&mut self, start: Offset) {
+        self.start = self.start.max(index(start).min(self.records.len()));
+        self.synced = self.synced.max(self.start);
+    }
+
+    /// Deletes the records below the leader's log start. A shorter log continues there.
+    pub(crate) fn take_start_of(&mut self, leader: &Self) {
+        if leader.start > self.start {
+            let rest = self.records.iter().skip(leader.start);
+            self.records = leader.records.iter().take(leader.start).chain(rest).copied().collect();
+            self.delete_below(offset(leader.start));
+        }
+    }
+
+    /// The records that aren't deleted.
+    pub(crate) fn kept(&self) -> &[Record] {
+        &self.records[self.start..]
     }
 
     pub(crate) fn starts_with(&self, records: &[Record]) -> bool {
@@ -51,7 +75,7 @@ impl Log {
 
 impl EpochLookup for Log {
     fn log_start_offset(&self) -> Offset {
-        Offset::ZERO
+        offset(self.start)
     }
 
     fn log_end_offset(&self) -> Offset {
@@ -59,8 +83,8 @@ impl EpochLookup for Log {
     }
 
     fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<EpochEnd> {
-        let end = self.records.partition_point(|record| record.epoch <= epoch);
-        if end == self.records.len()
+        let end = self.kept().partition_point(|record| record.epoch <= epoch);
+        if end == self.kept().len()
             && let Some(assigned) = self.assigned.filter(|assigned| *assigned <= epoch)
         {
             return Some(EpochEnd {
@@ -68,21 +92,21 @@ impl EpochLookup for Log {
                 end_offset: self.end(),
             });
         }
-        match end.checked_sub(1).and_then(|last| self.records.get(last)) {
+        match end.checked_sub(1).and_then(|last| self.kept().get(last)) {
             Some(record) => Some(EpochEnd {
                 epoch: record.epoch,
-                end_offset: offset(end),
+                end_offset: offset(self.start + end),
             }),
-            None if self.records.is_empty() && self.assigned.is_none() => None,
+            None if self.kept().is_empty() && self.assigned.is_none() => None,
             None => Some(EpochEnd {
                 epoch,
-                end_offset: Offset::ZERO,
+                end_offset: offset(self.start),
             }),
         }
     }
 
     fn latest_epoch(&self) -> Option<LeaderEpoch> {
-        self.assigned.or_else(|| self.records.last().map(|record| record.epoch))
+        self.assigned.or_else(|| self.kept().last().map(|record| record.epoch))
     }
 }
 

@@ -47,7 +47,10 @@ impl World {
     /// the values rise with each append.
     fn check_offsets_for_times(&self, node: &Node, view: &ReadView, is_current: bool) -> Result<(), Violation> {
         for time in 1..=self.appended {
-            let first_in = |records: &[Record]| records.iter().position(|record| record.value >= time).map(offset);
+            let first_in = |records: &[Record]| {
+                let mut kept = records.iter().enumerate().skip(node.log.start);
+                kept.find(|(_, record)| record.value >= time).map(|(at, _)| offset(at))
+            };
             let expected = first_in(&self.visible);
             let (id, answer) = match view.offset_for_time(first_in(&node.log.records)) {
                 Ok(answer @ Some(_)) if answer != expected => ("VIS-3", answer),
@@ -66,7 +69,7 @@ impl World {
     /// Checks the answers to OffsetForLeaderEpoch and Fetch, for a consumer at the end of each epoch's visible records.
     fn check_epoch_ends(&self, node: &Node, view: &ReadView, metadata: &View) -> Result<(), Violation> {
         let standing = metadata.standing_of(node.id);
-        for (at, record) in self.visible.iter().enumerate() {
+        for (at, record) in self.visible.iter().enumerate().skip(node.log.start) {
             let next = self.visible.get(at + 1);
             if next.is_some_and(|next| next.epoch == record.epoch) {
                 continue;
@@ -105,7 +108,7 @@ impl World {
         };
         for near in self.nodes.iter().filter(|near| near.id != node.id) {
             let mut redirects = Redirects::default();
-            for from in (0..=node.log.records.len()).map(offset) {
+            for from in (node.log.start..=node.log.records.len()).map(offset) {
                 let Some(named) = redirects.nearest_replica(leader, view, from, &|id| id == near.id, NOW) else {
                     continue;
                 };
@@ -113,7 +116,7 @@ impl World {
                     let why = format!("{} names {named} in the rack of {}: {partition:?}", node.id, near.id);
                     return Err(Violation::new("NEAR", why));
                 }
-                // After a power cut, a follower may lack acknowledged records before the leader learns of it.
+                // A follower may have lost acknowledged records before the leader learns of it.
                 if is_current && !self.lost && near.log.end() < from {
                     let why = format!("{} names {named} for offset {from}: {:?}", node.id, near.log);
                     return Err(Violation::new("VIS-4", why));

@@ -7,15 +7,13 @@ use metadata::proto::control_response::Response;
 use metadata::proto::{
     AlterPartitionItem, AlterPartitionRequest, ElectLeadersRequest, FenceBrokerRequest, IsrMember, UnfenceBrokerRequest,
 };
-use partition::{FollowAnswer, FollowerAck, truncation_target};
 use types::TimestampMs;
 
 use crate::checks::Violation;
-use crate::controller::{decide, registration};
-use crate::log::{Record, index};
-use crate::messages::Ack;
-use crate::node::{NOW, Node, Slot};
-use crate::world::World;
+use crate::controller::decide;
+use crate::log::{Record, offset};
+use crate::node::NOW;
+use crate::world::{Budget, World};
 
 /// One event in the model. For `Follow`, `Ack` and `Alter`, the number is the message's index among the in-flight
 /// messages of its kind. All other numbers are node indexes, from 0 to 2.
@@ -59,13 +57,31 @@ pub enum Step {
     Restart(usize, bool),
     /// The preferred leader is elected.
     ElectPreferred,
+    /// All hosts lose their power.
+    Blackout,
+    /// The node stops, and gets an empty disk.
+    NewDisk(usize),
+    /// The node learns that the topic has started or stopped syncing.
+    Switch(usize),
+    /// The node writes or removes its promise to sync.
+    StorePromise(usize),
+    /// The controller compares the logs of the replicas that have reported. The report of this node, if any, is late.
+    Compare(Option<usize>),
+    /// All committed records of a replica expire.
+    Expire(usize),
+    /// A leader starts a DeleteRecords up to its high watermark.
+    Delete(usize),
+    /// A leader answers its DeleteRecords.
+    AnswerDelete(usize),
+    /// A follower copies its leader's log and acknowledges it, in one step (`prompt`).
+    CatchUp(usize),
 }
 
 impl World {
     /// All steps that are possible in this state.
     pub(crate) fn steps(&self) -> Vec<Step> {
         let mut steps = Vec::with_capacity(24);
-        let budget = self.budget;
+        let (budget, is_prompt) = (self.budget, self.settings.variant.is_prompt);
         for at in 0..3 {
             let node = &self.nodes[at];
             let behind = self.views.len() - 1 - self.learned[at];
@@ -78,24 +94,41 @@ impl World {
             offer(!node.alive && budget.cuts > 0, Step::Restart(at, true));
             let registered = self.latest().image.broker(node.id);
             let fenced = registered.is_some_and(|broker| broker.fenced);
-            offer(!fenced && budget.fences > 0, Step::Fence(at, false));
+            offer(
+                !fenced && (budget.fences > 0 || self.is_fence_free(at)),
+                Step::Fence(at, false),
+            );
             offer(!fenced && budget.fences > 0 && budget.cuts > 0, Step::Fence(at, true));
+            offer(budget.new_disks > 0, Step::NewDisk(at));
+            offer(
+                budget.power_cuts > 0 && node.disk.shutdown.kept_writes(),
+                Step::PowerCut(at),
+            );
             if !node.alive {
                 continue;
             }
-            offer(behind > 0, Step::Learn(at));
-            offer(behind > 1, Step::LearnOne(at));
+            offer(!is_prompt && behind > 0, Step::Learn(at));
+            offer(!is_prompt && behind > 1, Step::LearnOne(at));
+            offer(is_prompt, Step::CatchUp(at));
             offer(fenced, Step::Unfence(at));
             offer(budget.kills > 0, Step::Kill(at));
-            offer(budget.power_cuts > 0, Step::PowerCut(at));
+            offer(budget.switches > 0, Step::Switch(at));
+            offer(node.has_promise_to_store(), Step::StorePromise(at));
+            let is_deletable = offset(node.log.start) < node.high_watermark();
+            offer(budget.expiries > 0 && is_deletable, Step::Expire(at));
             let unsynced = node.log.synced < node.log.records.len();
-            offer(self.settings.flush && unsynced, Step::Sync(at));
+            offer(
+                unsynced && (node.promise.is_binding() || budget.syncs > 0),
+                Step::Sync(at),
+            );
             if node.leader().is_some() {
                 offer(budget.appends > 0, Step::Append(at));
                 offer(budget.ticks > 0, Step::Tick(at));
                 offer(budget.resends > 0 && node.proposal.is_some(), Step::AlterAgain(at));
+                offer(budget.deletions > 0 && is_deletable, Step::Delete(at));
+                offer(node.deleting.is_some(), Step::AnswerDelete(at));
                 for slot in &node.slots {
-                    offer(true, Step::Push(at, slot.replica));
+                    offer(!is_prompt, Step::Push(at, slot.replica));
                 }
             }
             let follows = node.follower().is_some_and(|follower| follower.leader.is_some());
@@ -107,6 +140,12 @@ impl World {
         if budget.elections > 0 {
             steps.push(Step::ElectPreferred);
         }
+        if budget.blackouts > 0 {
+            steps.push(Step::Blackout);
+        }
+        if self.latest().partition().is_some_and(|it| it.leader.is_none()) {
+            steps.extend([None, Some(0), Some(1), Some(2)].map(Step::Compare));
+        }
         steps
     }
 
@@ -116,6 +155,9 @@ impl World {
         if !world.take(step)? {
             return Ok(None);
         }
+        if world.settings.variant.is_prompt {
+            world.come_to_rest(step)?;
+        }
         world.tidy();
         world.check(self)?;
         Ok(Some(world))
@@ -124,7 +166,10 @@ impl World {
     fn take(&mut self, step: Step) -> Result<bool, Violation> {
         match step {
             Step::Append(at) => self.append(at),
-            Step::Sync(at) => self.sync(at),
+            Step::Sync(at) => {
+                self.budget.syncs -= u8::from(!self.nodes[at].promise.is_binding());
+                self.sync(at)
+            }
             Step::Push(from, to) => Ok(self.push(from, to)),
             Step::Follow(message) => self.take_follow(message),
             Step::Ack(message) => self.take_ack(message),
@@ -144,27 +189,20 @@ impl World {
             }
             Step::Fence(at, cut) => self.fence(at, cut),
             Step::Unfence(at) => self.unfence(at),
-            Step::Kill(at) => {
-                self.budget.kills -= 1;
-                self.node_mut(at).die();
-                Ok(true)
-            }
-            Step::PowerCut(at) => {
-                self.budget.power_cuts -= 1;
-                let node = self.node_mut(at);
-                let synced = node.log.synced;
-                let loses = synced < node.log.records.len();
-                node.log.truncate_to(crate::log::offset(synced));
-                node.die();
-                // Mark the node as having lost records. `restart` ignores the flag if the topic syncs before it
-                // acknowledges, because the lost records were never acknowledged then.
-                node.dirty |= loses;
-                self.lost |= loses;
-                Ok(true)
-            }
+            Step::Kill(at) => Ok(self.kill(at)),
+            Step::PowerCut(at) => Ok(self.power_cut(at)),
+            Step::Blackout => Ok(self.blackout()),
+            Step::NewDisk(at) => Ok(self.new_disk(at)),
+            Step::Switch(at) => Ok(self.switch(at)),
+            Step::StorePromise(at) => self.store_promise(at),
+            Step::Compare(late) => self.compare(late),
+            Step::Expire(at) => Ok(self.expire(at)),
+            Step::Delete(at) => Ok(self.delete(at)),
+            Step::AnswerDelete(at) => self.answer_delete(at),
+            Step::CatchUp(at) => self.catch_up(at),
             Step::Restart(at, cut) => self.restart(at, cut),
             Step::ElectPreferred => {
-                self.budget.elections -= 1;
+                Budget::spend(&mut self.budget.elections);
                 let elect = ElectLeadersRequest {
                     unclean: false,
                     all: true,
@@ -179,172 +217,30 @@ impl World {
         self.budget.appends -= 1;
         self.appended += 1;
         let value = self.appended;
-        let settings = self.settings;
         let node = self.node_mut(at);
         let Some(epoch) = node.leader().map(|leader| leader.leader_epoch()) else {
             return Ok(false);
         };
         node.log.append(Record { epoch, value });
-        self.on_local_append(at, settings)
+        self.on_new_end(at)
     }
 
-    fn sync(&mut self, at: usize) -> Result<bool, Violation> {
-        let settings = self.settings;
+    pub(crate) fn sync(&mut self, at: usize) -> Result<bool, Violation> {
         let node = self.node_mut(at);
         node.log.synced = node.log.records.len();
-        if node.leader().is_some() {
-            return self.on_local_append(at, settings);
-        }
-        self.acknowledge(at);
-        Ok(true)
+        self.on_new_end(at)
     }
 
-    fn on_local_append(&mut self, at: usize, settings: crate::node::Settings) -> Result<bool, Violation> {
+    /// Passes on the end that a replica may acknowledge.
+    pub(crate) fn on_new_end(&mut self, at: usize) -> Result<bool, Violation> {
         let node = self.node_mut(at);
-        let (end, acknowledgeable) = (node.log.end(), node.acknowledgeable_end(settings));
+        let (end, acknowledgeable) = (node.log.end(), node.acknowledgeable_end());
         let Some(leader) = node.leader_mut() else {
-            return Ok(false);
+            self.acknowledge(at);
+            return Ok(true);
         };
         let effects = leader.on_local_append(end, acknowledgeable);
         self.settle(at, effects).map(|()| true)
-    }
-
-    /// The follower acknowledges its log end to its leader.
-    fn acknowledge(&mut self, at: usize) {
-        let node = &self.nodes[at];
-        let Some((leader, follow_id)) = node
-            .follower()
-            .and_then(|follower| Some((follower.leader?, follower.follow?)))
-        else {
-            return;
-        };
-        let Some(to) = self.nodes.iter().position(|node| node.id == leader) else {
-            return;
-        };
-        // The follower can't acknowledge until the leader has accepted its request to replicate.
-        if !self.nodes[to]
-            .slots
-            .iter()
-            .any(|slot| slot.follow_id == follow_id && slot.replica == at)
-        {
-            return;
-        }
-        let ack = Ack {
-            from: at,
-            to,
-            to_epoch: self.nodes[to].epoch,
-            follow_id,
-            end: node.acknowledgeable_end(self.settings),
-        };
-        self.flight_mut().ack(ack);
-    }
-
-    /// Replicates from leader to follower in one step. A network delay needn't be modelled, because it is equivalent to
-    /// taking this step later. A follower ignores late messages from an earlier replication connection.
-    fn push(&mut self, from: usize, to: usize) -> bool {
-        let leader = Arc::clone(&self.nodes[from]);
-        let Some(at) = leader.slots.iter().position(|slot| slot.replica == to) else {
-            return false;
-        };
-        let slot = leader.slots[at];
-        let follower = self.node_mut(to);
-        let end = follower.log.end();
-        let Some(state) = follower.follower() else {
-            return false;
-        };
-        if state.check_push(slot.follow_id, slot.next_offset, end).is_err() {
-            return false;
-        }
-        let news = leader.log.records.get(index(slot.next_offset)..).unwrap_or_default();
-        if news.iter().any(|record| record.epoch > state.leader_epoch) {
-            return false;
-        }
-        for record in news {
-            follower.log.append(*record);
-        }
-        let end = follower.log.end();
-        let crate::node::Role::Follower(state) = &mut follower.role else {
-            return false;
-        };
-        let rose = state.on_high_watermark(leader.high_watermark(), end);
-        if news.is_empty() {
-            return rose;
-        }
-        self.node_mut(from).slots[at].next_offset = end;
-        self.acknowledge(to);
-        true
-    }
-
-    fn take_follow(&mut self, message: usize) -> Result<bool, Violation> {
-        let follow = self.flight.follows[message];
-        let view = Arc::clone(&self.views[self.learned[follow.to]]);
-        let node = self.node_mut(follow.to);
-        let log = node.log.clone();
-        let Some(leader) = node.leader_mut() else {
-            return Ok(false);
-        };
-        if leader.leader_epoch() != follow.request.leader_epoch {
-            return Ok(false);
-        }
-        let answered = leader.on_follow(&follow.request, &log, &|id| view.eligible(id), NOW);
-        self.flight_mut().follows.remove(message);
-        let Ok((answer, effects)) = answered else {
-            return Ok(true);
-        };
-        let node = self.node_mut(follow.to);
-        node.slots.retain(|slot| slot.replica != follow.from);
-        if let FollowAnswer::Append(next_offset) = answer {
-            node.slots.push(Slot {
-                replica: follow.from,
-                follow_id: follow.request.follow_id,
-                next_offset,
-            });
-            node.slots.sort_by_key(|slot| slot.replica);
-        }
-        self.settle(follow.to, effects)?;
-        self.answer_follow(follow.from, follow.request.follow_id, answer);
-        Ok(true)
-    }
-
-    fn answer_follow(&mut self, at: usize, follow_id: types::FollowId, answer: FollowAnswer) {
-        let node = self.node_mut(at);
-        let Some(follower) = node.follower() else { return };
-        if follower.check_follow(follow_id).is_err() {
-            return;
-        }
-        let target = match answer {
-            FollowAnswer::Append(_) => return,
-            FollowAnswer::Truncate(end) => truncation_target(&node.log, end),
-            FollowAnswer::RestartAtLogStart(start) => start,
-        };
-        node.log.truncate_to(target);
-        let end = node.log.end();
-        if let crate::node::Role::Follower(follower) = &mut node.role {
-            follower.on_truncated(end);
-        }
-        self.follow(at);
-    }
-
-    fn take_ack(&mut self, message: usize) -> Result<bool, Violation> {
-        let ack = self.flight.acks[message];
-        let view = Arc::clone(&self.views[self.learned[ack.to]]);
-        let replica = self.nodes[ack.from].id;
-        let before = self.nodes[ack.to].leader().cloned();
-        let node = self.node_mut(ack.to);
-        let Some(leader) = node.leader_mut() else {
-            return Ok(false);
-        };
-        let taken = FollowerAck {
-            replica,
-            follow_id: ack.follow_id,
-            end: ack.end,
-        };
-        let effects = leader.on_follower_ack(taken, &|id| view.eligible(id), NOW);
-        if before.as_ref() == Some(leader) {
-            return Ok(false);
-        }
-        self.flight_mut().acks.remove(message);
-        self.settle(ack.to, effects).map(|()| true)
     }
 
     fn tick(&mut self, at: usize) -> Result<bool, Violation> {
@@ -366,7 +262,7 @@ impl World {
 
     /// Lets the controller handle a request and commit its records. Returns the response, and whether there were
     /// records.
-    fn decide(&mut self, request: Request, cut: bool) -> Result<(Option<Response>, bool), Violation> {
+    pub(crate) fn decide(&mut self, request: Request, cut: bool) -> Result<(Option<Response>, bool), Violation> {
         let (mut views, response) = decide(self.latest(), request, self.settings.min_isr)?;
         if cut {
             if views.len() < 2 {
@@ -380,7 +276,7 @@ impl World {
         Ok((response.response.filter(|_| response.error_code == 0), some))
     }
 
-    fn take_alter(&mut self, message: usize) -> Result<bool, Violation> {
+    pub(crate) fn take_alter(&mut self, message: usize) -> Result<bool, Violation> {
         let alter = self.flight_mut().alters.remove(message);
         let Some(id) = self.latest().id else { return Ok(false) };
         let proposal = &alter.proposal;
@@ -418,7 +314,9 @@ impl World {
     }
 
     fn fence(&mut self, at: usize, cut: bool) -> Result<bool, Violation> {
-        self.budget.fences -= 1;
+        if !self.is_fence_free(at) {
+            Budget::spend(&mut self.budget.fences);
+        }
         let id = self.nodes[at].id;
         let epoch = self.latest().image.broker(id).map_or(-1, |broker| broker.epoch.0);
         let fence = FenceBrokerRequest {
@@ -429,7 +327,7 @@ impl World {
         Ok(self.decide(Request::FenceBroker(fence), cut)?.1)
     }
 
-    fn unfence(&mut self, at: usize) -> Result<bool, Violation> {
+    pub(crate) fn unfence(&mut self, at: usize) -> Result<bool, Violation> {
         let node = &self.nodes[at];
         let unfence = UnfenceBrokerRequest {
             broker_id: node.id.0,
@@ -437,25 +335,5 @@ impl World {
             metadata_offset: self.views[self.learned[at]].image.offset().0,
         };
         Ok(self.decide(Request::UnfenceBroker(unfence), false)?.1)
-    }
-
-    fn restart(&mut self, at: usize, cut: bool) -> Result<bool, Violation> {
-        let node = &self.nodes[at];
-        let unclean = node.dirty && !self.settings.flush;
-        let life = node.life.wrapping_add(1);
-        let request = registration(node.id, life, Some(node.epoch), unclean);
-        let (response, some) = self.decide(Request::RegisterBroker(request), cut)?;
-        if cut {
-            return Ok(some);
-        }
-        let Some(Response::RegisterBroker(answer)) = response else {
-            return Ok(false);
-        };
-        let node: &mut Node = self.node_mut(at);
-        node.alive = true;
-        node.dirty = false;
-        node.life = life;
-        node.epoch = types::BrokerEpoch(answer.broker_epoch);
-        self.learn(at, self.views.len() - 1).map(|()| true)
     }
 }

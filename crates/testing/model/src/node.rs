@@ -2,11 +2,16 @@
 //! crate.
 
 use metadata::PartitionRegistration;
-use partition::{FollowRequest, FollowerState, IsrProposal, LeaderEffects, LeaderState, LeadershipStart, ReadView};
+use partition::{
+    FollowRequest, FollowerState, IsrProposal, LeaderEffects, LeaderState, LeadershipStart, ReadView, SyncPromise,
+    start_after_deletion,
+};
 use types::{BrokerEpoch, BrokerId, FollowId, LeaderEpoch, Offset, PartitionEpoch, TimestampMs};
 
 use crate::controller::View;
-use crate::log::Log;
+use crate::faults::Disk;
+use crate::log::{Log, offset};
+use crate::scenario::Variant;
 
 /// The model's constant time. Only [`crate::Step::Tick`] uses a later time, so that a follower's lag exceeds its limit.
 pub(crate) const NOW: TimestampMs = TimestampMs(0);
@@ -23,14 +28,20 @@ pub(crate) struct Slot {
     pub(crate) replica: usize,
     pub(crate) follow_id: FollowId,
     pub(crate) next_offset: Offset,
+    /// The log start offset that the follower has confirmed.
+    pub(crate) log_start: Offset,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Node {
     pub(crate) id: BrokerId,
     pub(crate) alive: bool,
-    /// A power cut may have removed records that the controller relies on, and the node hasn't registered since.
-    pub(crate) dirty: bool,
+    pub(crate) disk: Disk,
+    /// Whether this node syncs the topic's records before it acknowledges them.
+    pub(crate) flush: bool,
+    pub(crate) promise: SyncPromise,
+    /// The offset of a DeleteRecords that this leader hasn't answered.
+    pub(crate) deleting: Option<Offset>,
     pub(crate) epoch: BrokerEpoch,
     pub(crate) log: Log,
     pub(crate) role: Role,
@@ -48,14 +59,21 @@ pub(crate) struct Settings {
     pub(crate) min_isr: usize,
     /// The topic syncs records before it acknowledges them.
     pub(crate) flush: bool,
+    /// The topic syncs, and no step changes that.
+    pub(crate) is_always_synced: bool,
+    pub(crate) variant: Variant,
 }
 
 impl Node {
-    pub(crate) fn new(id: BrokerId) -> Self {
+    pub(crate) fn new(id: BrokerId, flush: bool) -> Self {
+        let synced_from = flush.then_some(Offset::ZERO);
         Self {
             id,
             alive: false,
-            dirty: false,
+            disk: Disk::new(synced_from),
+            flush,
+            promise: SyncPromise::found(synced_from),
+            deleting: None,
             epoch: BrokerEpoch::NONE,
             log: Log::default(),
             role: Role::Follower(FollowerState::new(LeaderEpoch::NONE, None, Offset::ZERO)),
@@ -102,18 +120,21 @@ impl Node {
         }
     }
 
-    pub(crate) fn acknowledgeable_end(&self, settings: Settings) -> Offset {
-        if settings.flush {
+    pub(crate) fn acknowledgeable_end(&self) -> Offset {
+        if self.promise.is_binding() {
             crate::log::offset(self.log.synced)
         } else {
             self.log.end()
         }
     }
 
-    /// Ends the node's process. The high watermark is reset to 0, as if its checkpoint were missing after the restart.
+    /// Ends the node's process. The high watermark falls to its checkpoint.
     pub(crate) fn die(&mut self) {
         self.alive = false;
-        self.role = Role::Follower(FollowerState::new(LeaderEpoch::NONE, None, Offset::ZERO));
+        self.deleting = None;
+        let high_watermark = self.disk.high_watermark.clamp(offset(self.log.start), self.log.end());
+        self.log.forget_epochs_without_records();
+        self.role = Role::Follower(FollowerState::new(LeaderEpoch::NONE, None, high_watermark));
         self.partition_epoch = PartitionEpoch(-1);
         self.slots.clear();
         self.proposal = None;
@@ -128,7 +149,11 @@ impl Node {
         view: &View,
         settings: Settings,
     ) -> (LeaderEffects, Option<BrokerId>) {
-        if registration.partition_epoch <= self.partition_epoch {
+        // EMPTY-1 and EMPTY-2 of `replicas`.
+        let is_held =
+            (view.is_fenced(self.id) && registration.is_eligible(self.id)) || registration.awaits_log_of(self.id);
+        self.disk.is_log_missing &= is_held;
+        if self.disk.is_log_missing || registration.partition_epoch <= self.partition_epoch {
             return (LeaderEffects::default(), None);
         }
         self.partition_epoch = registration.partition_epoch;
@@ -153,7 +178,13 @@ impl Node {
             );
         }
         self.slots.clear();
+        self.deleting = None;
         self.log.assign_epoch(registration.leader_epoch);
+        if let Some(deleted) = registration.deleted {
+            let epoch = LeaderEpoch(deleted.leader_epoch);
+            self.log
+                .delete_below(start_after_deletion(&self.log, Offset(deleted.below), epoch));
+        }
         let start = LeadershipStart {
             local: self.id,
             local_epoch: self.epoch,
@@ -162,8 +193,8 @@ impl Node {
             replicas: registration.replicas.clone(),
             isr: registration.isr.clone(),
             log_end_offset: self.log.end(),
-            acknowledgeable_end: self.acknowledgeable_end(settings),
-            high_watermark: self.high_watermark(),
+            acknowledgeable_end: self.acknowledgeable_end(),
+            high_watermark: self.high_watermark().max(offset(self.log.start)),
             min_insync_replicas: settings.min_isr,
             lag_time_max_ms: 0,
         };
@@ -181,6 +212,7 @@ impl Node {
         let high_watermark = self.high_watermark();
         self.slots.clear();
         self.proposal = None;
+        self.deleting = None;
         self.log.forget_epochs_without_records();
         if bugs::is_planted(bugs::Bug::TruncateByHighWatermark) {
             self.log.truncate_to(high_watermark);
@@ -195,9 +227,9 @@ impl Node {
 
     /// Starts a replication session with the leader in this node's metadata, and returns the request to send. `None` if
     /// this node is the leader, or if there is no leader.
-    pub(crate) fn begin_follow(&mut self, settings: Settings) -> Option<FollowRequest> {
-        let acknowledgeable_end = self.acknowledgeable_end(settings);
-        let last_epoch = self.log.records.last().map_or(LeaderEpoch::NONE, |last| last.epoch);
+    pub(crate) fn begin_follow(&mut self) -> Option<FollowRequest> {
+        let acknowledgeable_end = self.acknowledgeable_end();
+        let last_epoch = self.log.kept().last().map_or(LeaderEpoch::NONE, |last| last.epoch);
         let follow_id = FollowId(self.next_follow);
         let Role::Follower(follower) = &mut self.role else {
             return None;

@@ -14,12 +14,23 @@ pub struct Scenario {
     pub min_isr: usize,
     /// Whether the topic syncs records before it acknowledges them.
     pub flush: bool,
+    /// How fine the steps are.
+    pub variant: Variant,
     /// The steps that lead to the initial state.
     pub script: Vec<Step>,
     /// The steps that the search allows.
     pub budget: Budget,
     /// The maximum number of steps that the tests' search takes from the initial state.
     pub depth: usize,
+}
+
+/// What a search leaves out, to reach longer histories.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Variant {
+    /// No message is late, and a follower catches up in one step. Such a search ends only when it has seen every state.
+    pub is_prompt: bool,
+    /// A node that stops has just checkpointed its high watermark. Otherwise it never has.
+    pub has_checkpoints: bool,
 }
 
 const PLENTY: Budget = Budget {
@@ -32,6 +43,12 @@ const PLENTY: Budget = Budget {
     resends: 100,
     cuts: 100,
     elections: 100,
+    blackouts: 100,
+    new_disks: 100,
+    syncs: 100,
+    switches: 100,
+    expiries: 100,
+    deletions: 100,
 };
 
 impl Scenario {
@@ -43,8 +60,13 @@ impl Scenario {
         let settings = Settings {
             min_isr: self.min_isr,
             flush: self.flush,
+            is_always_synced: self.flush && self.budget.switches == 0,
+            variant: self.variant,
         };
         let mut world = World::new(settings, PLENTY)?;
+        if self.variant.is_prompt {
+            world.flight = std::sync::Arc::default();
+        }
         for step in &self.script {
             world = world
                 .after(*step)?
@@ -95,7 +117,7 @@ fn unseen_acknowledgement() -> Vec<Step> {
     script
 }
 
-/// All scenarios of the tests.
+/// The scenarios in which any message may be late.
 #[must_use]
 pub fn scenarios() -> Vec<Scenario> {
     let none = Budget::default();
@@ -103,6 +125,7 @@ pub fn scenarios() -> Vec<Scenario> {
         name,
         min_isr: 2,
         flush: false,
+        variant: Variant::default(),
         script,
         budget,
         depth,

@@ -4,7 +4,7 @@
 
 use bugs::Bug;
 
-use crate::{Outcome, Scenario, Step, World, explore, scenarios};
+use crate::{Outcome, Scenario, Step, World, explore, histories, long_histories, scenarios};
 
 /// The maximum number of states in a search. That many states take about 4 GB of memory.
 const MAX_STATES: usize = 8_000_000;
@@ -40,6 +40,45 @@ fn no_interleaving_breaks_a_promise() {
             "{}: too many states",
             scenario.name
         );
+    }
+}
+
+#[test]
+fn no_history_breaks_a_promise() {
+    search_completely(histories());
+}
+
+#[test]
+#[ignore = "takes several minutes"]
+fn no_long_history_breaks_a_promise() {
+    search_completely(long_histories());
+}
+
+fn search_completely(scenarios: Vec<Scenario>) {
+    for scenario in scenarios {
+        let outcome = run(&scenario, scenario.depth);
+        assert_eq!(outcome.violation, None, "{}", scenario.name);
+        assert!(outcome.complete, "{}: too many states", scenario.name);
+    }
+}
+
+/// The rules of release 0.5 lose an acknowledged record, use an offset again, and bring deleted records back.
+#[test]
+fn the_rules_of_release_5_are_refuted() {
+    for (bug, name, promise) in [
+        (Bug::ElectByLastBatch, "a stale log after a blackout", "ACK"),
+        (Bug::ElectByLastBatch, "a log expires", "VIS-1"),
+        (Bug::DeletionNotStored, "records are deleted", "DEL"),
+    ] {
+        let scenario = histories().into_iter().find(|it| it.name == name).unwrap();
+        bugs::plant(Some(bug));
+        let outcome = run(&scenario, scenario.depth);
+        bugs::plant(None);
+        let (violation, way) = outcome
+            .violation
+            .unwrap_or_else(|| panic!("{name}: {bug:?} isn't found"));
+        println!("{bug:?}: {way:?}: {}", violation.why);
+        assert_eq!(violation.id, promise, "{name}");
     }
 }
 

@@ -36,6 +36,27 @@ pub struct Budget {
     pub cuts: u8,
     /// How often the preferred leader may be elected.
     pub elections: u8,
+    /// How often all hosts may lose their power together.
+    pub blackouts: u8,
+    /// How often a node may get a new, empty disk.
+    pub new_disks: u8,
+    /// How often a replica may sync records although its topic doesn't ask for that.
+    pub syncs: u8,
+    /// How often a node may learn that the topic has started or stopped syncing.
+    pub switches: u8,
+    /// How often all committed records of a replica may expire.
+    pub expiries: u8,
+    /// How often DeleteRecords may delete all committed records.
+    pub deletions: u8,
+}
+
+impl Budget {
+    /// A count that is never used up. It is for the fencings, kills, power cuts and elections of a prompt search.
+    pub const ANY: u8 = u8::MAX;
+
+    pub(crate) fn spend(count: &mut u8) {
+        *count -= u8::from(*count != Self::ANY);
+    }
 }
 
 /// One state of the modelled cluster.
@@ -48,9 +69,11 @@ pub struct World {
     /// For each node, the index in `views` of the metadata that it has applied.
     pub(crate) learned: [usize; 3],
     pub(crate) flight: Arc<InFlight>,
-    /// The records that were ever below a high watermark.
+    /// The records that were ever below a high watermark, unless all their copies are lost.
     pub(crate) visible: Vec<Record>,
-    /// Whether a power cut has removed records.
+    /// The offset of the last DeleteRecords that was answered.
+    pub(crate) deleted: usize,
+    /// Whether a replica has lost records that it may have acknowledged: with its disk, or because the topic doesn't sync.
     pub(crate) lost: bool,
     pub(crate) budget: Budget,
     pub(crate) appended: u8,
@@ -58,9 +81,9 @@ pub struct World {
 
 impl World {
     pub(crate) fn new(settings: Settings, budget: Budget) -> Result<Self, Violation> {
-        let view = form(settings.min_isr, metadata::levels::Level(1))?;
+        let view = form(settings.min_isr, metadata::levels::Level::NEWEST)?;
         let node = |id: i32| {
-            let mut node = Node::new(BrokerId(id));
+            let mut node = Node::new(BrokerId(id), settings.flush);
             node.alive = true;
             node.epoch = view
                 .image
@@ -76,6 +99,7 @@ impl World {
             learned: [0; 3],
             flight: Arc::default(),
             visible: Vec::new(),
+            deleted: 0,
             lost: false,
             budget,
             appended: 0,
@@ -116,11 +140,10 @@ impl World {
 
     /// Sends the node's request to replicate from its leader. Calling this again models a retry after a lost request.
     pub(crate) fn follow(&mut self, at: usize) {
-        let settings = self.settings;
         let leader = self.nodes[at].follower().and_then(|follower| follower.leader);
         let to = leader.and_then(|leader| self.nodes.iter().position(|node| node.id == leader));
         if let Some(to) = to
-            && let Some(request) = self.node_mut(at).begin_follow(settings)
+            && let Some(request) = self.node_mut(at).begin_follow()
         {
             self.flight_mut().follows.push(Follow { from: at, to, request });
         }
@@ -184,6 +207,11 @@ impl World {
     /// A hash of the state. The search treats states with equal hashes as the same state.
     pub(crate) fn fingerprint(&self) -> u64 {
         let mut hasher = Fingerprint::default();
+        (self.deleted, self.lost, self.budget).hash(&mut hasher);
+        if self.settings.variant.is_prompt {
+            self.hash_at_rest(&mut hasher);
+            return hasher.finish();
+        }
         self.nodes.hash(&mut hasher);
         let oldest = self.learned.iter().copied().min().unwrap_or(0);
         for view in self.views.iter().skip(oldest) {
@@ -206,7 +234,7 @@ impl World {
         for alter in &self.flight.alters {
             sum = sum.wrapping_add(each(&|hasher| alter.hash(hasher)));
         }
-        (sum, &self.visible, self.lost, self.budget, self.appended).hash(&mut hasher);
+        (sum, &self.visible, self.appended).hash(&mut hasher);
         hasher.finish()
     }
 }

@@ -46,6 +46,14 @@ pub(crate) struct Claim {
     pub(crate) end: Offset,
 }
 
+/// A broker has confirmed that a partition's records below an offset are deleted.
+#[derive(Debug)]
+pub(crate) struct ConfirmedDeletion {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    pub(crate) below: Offset,
+}
+
 /// A member received these partitions as its assignment in this generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ownership {
@@ -74,6 +82,7 @@ pub(crate) struct OffsetTold {
 struct Entries {
     producer_ids: BTreeSet<i64>,
     claims: Vec<Claim>,
+    deletions: Vec<ConfirmedDeletion>,
     ownerships: Vec<Ownership>,
     offsets_answered: Committed,
     offsets_sent: Committed,
@@ -121,6 +130,21 @@ impl History {
     /// Takes the out-of-order sequence errors that were recorded since the last call.
     pub(crate) fn take_refusals(&self) -> Vec<SequenceRefusal> {
         std::mem::take(&mut self.0.lock().refusals)
+    }
+
+    /// Stores a DeleteRecords that has succeeded.
+    pub(crate) fn deleted(&self, topic: &str, partition: i32, below: Offset) {
+        let topic = topic.to_owned();
+        self.0.lock().deletions.push(ConfirmedDeletion {
+            topic,
+            partition,
+            below,
+        });
+    }
+
+    /// Takes the deletions that were confirmed since the last call.
+    pub(crate) fn take_deletions(&self) -> Vec<ConfirmedDeletion> {
+        std::mem::take(&mut self.0.lock().deletions)
     }
 
     /// Stores a producer id that InitProducerId returned.

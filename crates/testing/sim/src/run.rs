@@ -5,9 +5,11 @@ use std::sync::Once;
 use std::sync::atomic::Ordering;
 use std::thread;
 
+use rand::Rng;
+
 use crate::clients::{TOPIC, Writer};
 use crate::dialer::Location;
-use crate::faults::FaultPlan;
+use crate::faults::{Fault, FaultPlan};
 use crate::invariants::Violation;
 use crate::trace::Trace;
 use crate::view::two_votes;
@@ -363,5 +365,28 @@ pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
         let pause = world.draw_fault()?;
         world.run_for(pause)?;
     }
+    let scenario = world.scenario;
+    if scenario.workload == Workload::Ordinary && scenario.synced && scenario.faults.power {
+        cut_power_after_quiet_failovers(world)?;
+    }
+    Ok(())
+}
+
+/// Kills leaders while the producers only retry, and then cuts all power. The logs lack batches of the last epochs.
+fn cut_power_after_quiet_failovers(world: &mut World) -> Result<(), Violation> {
+    *world.faults.entry("quiet failover").or_default() += 1;
+    world.clients.quiet.store(true, Ordering::Relaxed);
+    for _ in 0..world.dice.random_range(1..4) {
+        let (down_ms, pause_ms) = (world.dice.random_range(20..3_000), world.dice.random_range(20..1_500));
+        if let Some(leader) = world.leader_of(0) {
+            world.inflict(Fault::Kill(vec![(leader, down_ms)]))?;
+        }
+        world.run_for(pause_ms)?;
+    }
+    let cuts = (1..=world.scenario.nodes).map(|node| (node, world.dice.random_range(20..3_000)));
+    let cuts = cuts.collect();
+    world.inflict(Fault::PowerCut(cuts))?;
+    world.run_for(4_000)?;
+    world.clients.quiet.store(false, Ordering::Relaxed);
     Ok(())
 }

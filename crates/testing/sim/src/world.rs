@@ -100,6 +100,7 @@ impl World {
             ledger: Arc::default(),
             epochs: Arc::default(),
             stop: Arc::new(AtomicBool::new(false)),
+            quiet: Arc::default(),
             writing: Arc::new(AtomicUsize::new(0)),
         };
         let hosts = (1..=scenario.nodes).map(|node| (node, Host::new(&scenario))).collect();
@@ -379,7 +380,6 @@ impl World {
     }
 
     /// A partition's leader, according to the newest metadata.
-    #[cfg(test)]
     pub(crate) fn leader_of(&self, partition: i32) -> Option<NodeId> {
         let image = newest_image(&self.views())?;
         let topic = image.topic(crate::clients::TOPIC)?;

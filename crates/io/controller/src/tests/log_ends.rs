@@ -39,6 +39,7 @@ fn report(lone: &Lone, id: TopicIdPartition, broker: i32) {
         partition: Some(id.into()),
         last_epoch: 0,
         log_end_offset: 5,
+        details: None,
     };
     let (image, epoch) = (lone.controller.image(), BrokerEpoch(lone.epoch(broker)));
     let automatic = lone.controller.log_ends.gather(&image, BrokerId(broker), epoch, &[end]);

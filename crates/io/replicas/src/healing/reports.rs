@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::MetadataImage;
 use metadata::proto::PartitionId;
+use metadata::{MetadataImage, PartitionRegistration};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use types::{BrokerId, Offset, TopicIdPartition};
@@ -45,17 +45,21 @@ impl DamageReports {
 
     /// The damaged and the lost replicas of broker `local` that `image` still shows as eligible leaders.
     pub(crate) fn to_report(&self, image: &MetadataImage, local: BrokerId) -> (Vec<PartitionId>, Vec<PartitionId>) {
-        let report = |ids: &Mutex<BTreeSet<TopicIdPartition>>| {
+        let report = |ids: &Mutex<BTreeSet<TopicIdPartition>>, is_due: fn(&PartitionRegistration, BrokerId) -> bool| {
             let ids = ids.lock();
-            let eligible = ids.iter().filter(|id| Self::is_eligible(image, **id, local));
-            eligible.take(REPORTS_MAX).map(|id| (*id).into()).collect()
+            let due = ids
+                .iter()
+                .filter(|id| image.partition(**id).is_some_and(|it| is_due(it, local)));
+            due.take(REPORTS_MAX).map(|id| (*id).into()).collect()
         };
-        (report(&self.stepping_back), report(&self.lost))
+        // A witness without a log has never had a record. The registration has checked that.
+        let lost = report(&self.lost, PartitionRegistration::is_eligible);
+        (report(&self.stepping_back, PartitionRegistration::relies_on), lost)
     }
 
     /// Whether the broker's replica is in the ISR or the ELR.
     pub(crate) fn is_eligible(image: &MetadataImage, id: TopicIdPartition, broker: BrokerId) -> bool {
         let partition = image.partition(id);
-        partition.is_some_and(|partition| partition.isr.contains(&broker) || partition.elr.contains(&broker))
+        partition.is_some_and(|partition| partition.is_eligible(broker))
     }
 }

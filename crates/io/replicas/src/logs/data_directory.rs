@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use partition::{LastShutdown, RecoveredLog};
 use storage::{
     Checkpoint, CheckpointEntry, DirectoryError, DirectoryHealth, DirectoryRemoval, FileSystem, Journal, Log,
     LogConfig, LogDirectory, LogError, LogSummary, OpenInput, PartitionDirectory,
@@ -135,6 +136,8 @@ pub(crate) struct LoadedDirectory {
     /// shorter (UNCLEAN-2, UNCLEAN-3).
     pub(crate) synced_only: bool,
     pub(crate) unclean_partitions: Vec<TopicIdPartition>,
+    /// The replicas that have all records that they acknowledged, even if they are unclean.
+    pub(crate) synced_partitions: Vec<TopicPartition>,
     /// Logs that couldn't be opened because the directory is full.
     pub(crate) unopened: Vec<(TopicIdPartition, UnopenedLog)>,
     pub(crate) previous_epoch: Option<BrokerEpoch>,
@@ -158,6 +161,7 @@ struct Checkpoints {
     high_watermarks: HashMap<TopicPartition, Offset>,
     log_starts: HashMap<TopicPartition, Offset>,
     cleaned: HashMap<TopicPartition, Offset>,
+    synced_from: HashMap<TopicPartition, Offset>,
 }
 
 /// Opens a directory's logs on `threads` threads, and finds out whether the last shutdown was clean (UNCLEAN-1). This
@@ -189,17 +193,22 @@ pub(super) fn load(
             "the log directory was copied while a broker was running"
         );
     }
-    let mut loaded = LoadedDirectory {
+    let shutdown = match &incarnation {
         // The incarnation file (boot id and broker epoch) is written when the broker registers. Without that file, the
         // clean-shutdown marker isn't trusted. A wiped directory may have the marker too, if the broker stopped before
         // registering.
-        synced_only: incarnation
-            .as_ref()
-            .is_none_or(|last| is_copy || (!last_end.clean && !directory.has_page_cache_of(last, boot))),
+        None => LastShutdown::Unknown,
+        Some(_) if is_copy => LastShutdown::Unknown,
+        Some(_) if last_end.clean => LastShutdown::Clean,
+        Some(last) if directory.has_page_cache_of(last, boot) => LastShutdown::Killed,
+        Some(_) => LastShutdown::CacheLost,
+    };
+    last_end.kept_writes = shutdown.kept_writes();
+    let mut loaded = LoadedDirectory {
+        synced_only: !shutdown.kept_writes(),
         previous_epoch: incarnation.map(|last| last.broker_epoch),
         ..LoadedDirectory::default()
     };
-    last_end.kept_writes = !loaded.synced_only;
     if loaded.synced_only {
         // SUMMARY-3
         open.summaries.lock().entries = directory.remove_summaries().then_some(0);
@@ -213,6 +222,7 @@ pub(super) fn load(
         high_watermarks: read(Checkpoint::HighWatermark)?,
         log_starts: read(Checkpoint::LogStartOffset)?,
         cleaned: read(Checkpoint::Cleaner)?,
+        synced_from: read(Checkpoint::SyncedFrom)?,
     };
     let irregular = listing.irregular(directory)?;
     let mut places: Vec<_> = listing.regular.iter().collect();
@@ -267,13 +277,23 @@ pub(super) fn load(
             partition: place.partition.clone(),
             offset: log.recovery_point(),
         });
-        if loaded.synced_only || log.was_incomplete() || log.log_end_offset() < high_watermark {
+        let evidence = RecoveredLog {
+            log_end_offset: log.log_end_offset(),
+            was_incomplete: log.was_incomplete(),
+            is_damaged: log.has_damage() || open.journal.is_damaged(),
+            ..checkpoints.of_empty_log(&place.partition)
+        };
+        if evidence.is_unclean(shutdown) {
             loaded.unclean_partitions.push(id);
+        }
+        if evidence.has_acknowledged_records(shutdown) {
+            loaded.synced_partitions.push(place.partition.clone());
         }
         let found = FoundLog {
             log,
             topic: place.partition.topic.clone(),
             high_watermark,
+            synced_from: evidence.synced_from,
             directory: 0,
             is_lowered: false,
         };
@@ -286,6 +306,12 @@ pub(super) fn load(
             loaded.unclean_partitions.push(*id);
             loaded.unopened.push((*id, remembered));
         }
+    }
+    // A power cut can take the files of a log that has never had a record.
+    if !open.journal.is_damaged() && listing.unmade.is_empty() {
+        let absent = checkpoints.synced_from.keys().filter(|it| !present.contains(it));
+        let empty = absent.filter(|it| checkpoints.of_empty_log(it).has_acknowledged_records(shutdown));
+        loaded.synced_partitions.extend(empty.cloned());
     }
     let lost = if last_end.clean && last_end.kept_writes {
         checkpoints.lost_since_clean_shutdown(&recovered)
@@ -416,11 +442,24 @@ impl Checkpoints {
     /// (UNCLEAN-3). Without the page cache, that proves a removal only for a log that was ever synced.
     fn missing_since_crash(&self, present: &HashSet<&TopicPartition>, last_end: LastEnd) -> Vec<&TopicPartition> {
         let must_exist = |partition| last_end.kept_writes || offset_in(&self.recovery, partition) > Offset::ZERO;
-        let listed = self.high_watermarks.iter().filter(|(_, offset)| **offset > Offset::ZERO);
+        let listed = self
+            .high_watermarks
+            .iter()
+            .filter(|(_, offset)| **offset > Offset::ZERO);
         let listed = listed.map(|(partition, _)| partition);
         listed
             .filter(|partition| !present.contains(partition) && must_exist(partition))
             .collect()
+    }
+
+    /// The evidence about a partition's log, if the start finds no record of it.
+    fn of_empty_log(&self, partition: &TopicPartition) -> RecoveredLog {
+        RecoveredLog {
+            high_watermark: offset_in(&self.high_watermarks, partition),
+            recovery_point: offset_in(&self.recovery, partition),
+            synced_from: self.synced_from.get(partition).copied(),
+            ..RecoveredLog::default()
+        }
     }
 
     /// Collects one partition's checkpointed offsets and the last shutdown's state, which are needed to open its log.

@@ -1,8 +1,9 @@
 //! Opens all logs at startup. Each data directory gets its own threads.
 
+use std::collections::HashSet;
 use std::convert::Infallible;
 
-use types::{BootId, ProducerId, TimestampMs};
+use types::{BootId, ProducerId, TimestampMs, TopicPartition};
 
 use super::listing::Listing;
 use super::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads, data_directory, on_threads};
@@ -49,7 +50,7 @@ impl LogManager {
             Ok::<_, Infallible>(open.map(|open| data_directory::load(open, listing, boot, now, threads)))
         });
         let mut found = FoundLogs::default();
-        let mut epochs = Vec::new();
+        let (mut epochs, mut twice) = (Vec::new(), HashSet::new());
         self.in_each(|at, _, _| {
             let Some(loaded) = directories.get_mut(at).and_then(Option::take) else {
                 return Ok(());
@@ -60,6 +61,7 @@ impl LogManager {
             found.unclean |= loaded.synced_only;
             epochs.push(loaded.previous_epoch);
             found.unclean_partitions.extend(loaded.unclean_partitions);
+            found.synced_partitions.extend(loaded.synced_partitions);
             let unopened = loaded.unopened.into_iter().map(|(id, log)| ((id, at), log));
             self.unopened.lock().extend(unopened);
             if let Some(count) = self.partitions.lock().get_mut(at) {
@@ -69,13 +71,21 @@ impl LogManager {
             for (id, log) in loaded.logs {
                 let log = FoundLog { directory: at, ..log };
                 let kept = match found.logs.remove(&id) {
-                    Some(other) => self.farther(id, other, log),
+                    Some(other) => {
+                        twice.insert(TopicPartition {
+                            topic: log.topic.clone(),
+                            partition: id.partition,
+                        });
+                        self.farther(id, other, log)
+                    }
                     None => log,
                 };
                 found.logs.insert(id, kept);
             }
             Ok(())
         })?;
+        // Of two logs, the one with the promise may have been set aside.
+        found.synced_partitions.retain(|partition| !twice.contains(partition));
         // If the directories store different broker epochs, one of them was swapped or restored from a backup.
         let agree = epochs.windows(2).all(|pair| pair.first() == pair.last());
         found.unclean |= !agree;

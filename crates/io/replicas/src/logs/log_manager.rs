@@ -46,6 +46,8 @@ pub struct FoundLog {
     pub topic: TopicName,
     /// Checkpointed high watermark.
     pub high_watermark: Offset,
+    /// The checkpointed promise to sync records before acknowledging them.
+    pub synced_from: Option<Offset>,
     /// Index of the data directory.
     pub directory: usize,
     /// The log is shorter than the recovery point that the checkpoint file still has (TRUNC-2).
@@ -61,6 +63,8 @@ pub struct FoundLogs {
     pub unclean: bool,
     /// The partitions whose replica may have lost records in the last shutdown.
     pub unclean_partitions: Vec<TopicIdPartition>,
+    /// The replicas that have all records that they acknowledged, even if they are unclean.
+    pub synced_partitions: Vec<TopicPartition>,
     /// The last broker epoch, if all directories store the same one.
     pub previous_epoch: Option<BrokerEpoch>,
 }

@@ -39,6 +39,8 @@ impl UnopenedLog {
             Checkpoint::HighWatermark => self.input.high_watermark,
             Checkpoint::LogStartOffset => Some(self.input.log_start_offset).filter(|start| *start > Offset::ZERO)?,
             Checkpoint::Cleaner => self.cleaned?,
+            // The replica makes a new promise once its log is open.
+            Checkpoint::SyncedFrom => return None,
         };
         Some(CheckpointEntry {
             partition: self.partition.clone(),

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use metadata::levels::Level;
 use parking_lot::Mutex;
+use partition::SyncPromise;
 use storage::{Checkpoint, CheckpointEntry};
 use types::TopicPartition;
 
@@ -22,6 +24,23 @@ pub(super) struct Removals {
     /// The checkpoint files are up to date while `count` is below this value. Both start at 0, so the files start as
     /// outdated, because the previous process may have removed replicas too.
     checkpointed: AtomicU64,
+}
+
+/// The entries of the checkpoint files that rarely change, as they were written last. Equal ones aren't written again.
+#[derive(Debug, Default)]
+pub(super) struct LastWritten {
+    cleaned: Option<Vec<CheckpointEntry>>,
+    synced_from: Option<Vec<CheckpointEntry>>,
+}
+
+impl LastWritten {
+    fn of(&mut self, checkpoint: Checkpoint) -> Option<&mut Option<Vec<CheckpointEntry>>> {
+        match checkpoint {
+            Checkpoint::Cleaner => Some(&mut self.cleaned),
+            Checkpoint::SyncedFrom => Some(&mut self.synced_from),
+            Checkpoint::RecoveryPoint | Checkpoint::HighWatermark | Checkpoint::LogStartOffset => None,
+        }
+    }
 }
 
 /// A log in the checkpoint files.
@@ -78,8 +97,8 @@ impl ReplicaManager {
         let count = removals.count.load(Ordering::Acquire);
         if removals.checkpointed.load(Ordering::Acquire) <= count {
             // Force a write of the cleaner checkpoint. The remembered entries don't include those of unopened logs.
-            if let Some(last_cleaned) = self.checkpoints.get(directory) {
-                *last_cleaned.lock() = None;
+            if let Some(last_written) = self.checkpoints.get(directory) {
+                last_written.lock().cleaned = None;
             }
             self.write_checkpoints(directory)?;
             removals.checkpointed.fetch_max(count + 1, Ordering::AcqRel);
@@ -106,13 +125,15 @@ impl ReplicaManager {
         coming: Option<&Partition>,
         which: &[Checkpoint],
     ) -> Result<(), LogManagerError> {
-        let mut last_cleaned = self.checkpoints.get(directory).map(Mutex::lock);
+        let mut last_written = self.checkpoints.get(directory).map(Mutex::lock);
         let mut logs = self.listed_logs(directory);
         let is_lowered = logs.iter().any(|log| log.lowering.is_some());
         let which = if is_lowered { &Checkpoint::ALL } else { which };
         if let Some(partition) = coming {
             let mut offsets = partition.log_offsets();
             offsets.recovery_point = partition.status().log_end_offset;
+            // The replica renews its promise here after the move.
+            offsets.promise = SyncPromise::default();
             logs.push(Listed {
                 name: name_of(partition.id(), partition.topic().clone()),
                 offsets,
@@ -123,17 +144,22 @@ impl ReplicaManager {
             self.shared.activity.outdate(directory, which);
         }
         for checkpoint in Checkpoint::ALL.into_iter().filter(|kind| which.contains(kind)) {
-            let entries: Vec<_> = logs.iter().filter_map(|log| log.entry(checkpoint)).collect();
-            // The cleaner checkpoint rarely changes, so it is written only after a change.
-            let last = last_cleaned
-                .as_deref_mut()
-                .filter(|_| checkpoint == Checkpoint::Cleaner);
-            if last.as_deref().and_then(Option::as_ref) == Some(&entries) {
-                continue;
+            let mut entries: Vec<_> = logs.iter().filter_map(|log| log.entry(checkpoint)).collect();
+            // Release 0.5 wouldn't remove a promise. Until the metadata has arrived, the entries are those of the start.
+            let has_replicas = || logs.iter().any(|log| log.replica.is_some());
+            if checkpoint == Checkpoint::SyncedFrom
+                && self.shared.image.load().level() < Level::ELECTIONS
+                && has_replicas()
+            {
+                entries.clear();
             }
-            self.logs
-                .write_checkpoint(directory, checkpoint, &entries)
-                .inspect_err(|_| self.shared.activity.outdate(directory, which))?;
+            let mut last = last_written.as_deref_mut().and_then(|last| last.of(checkpoint));
+            // After a failed write, the file may have either content.
+            if last.as_deref_mut().and_then(Option::take).as_ref() != Some(&entries) {
+                self.logs
+                    .write_checkpoint(directory, checkpoint, &entries)
+                    .inspect_err(|_| self.shared.activity.outdate(directory, which))?;
+            }
             if let Some(last) = last {
                 *last = Some(entries);
             }
@@ -176,7 +202,7 @@ impl ReplicaManager {
         {
             logs.push(Listed {
                 name: name_of(*id, found.topic.clone()),
-                offsets: LogOffsets::of(&found.log, found.high_watermark),
+                offsets: LogOffsets::of(&found.log, found.high_watermark, SyncPromise::found(found.synced_from)),
                 replica: None,
                 lowering: None,
             });

@@ -203,6 +203,7 @@ impl ReplicaManager {
                             log: Box::new(log),
                             topic: name.topic.clone(),
                             high_watermark: checkpointed.high_watermark,
+                            synced_from: None,
                             directory,
                         });
                         (id, made.map_err(Arc::new))
@@ -338,10 +339,11 @@ impl ReplicaManager {
             settings,
             found.high_watermark,
         );
+        // These two request a checkpoint. It lists the replica, because it waits for `handover`.
+        partition.resume_promise(found.synced_from);
         if found.is_lowered {
             partition.note_lowering();
-            // The checkpoint lists the replica, because it waits for `handover`.
-            self.shared.checkpoint_log_starts(directory);
+            self.shared.checkpoint_soon(directory);
         }
         self.hosted.write().insert(id, Arc::clone(&partition));
         self.shared.activity.outdate(directory, &storage::Checkpoint::ALL);

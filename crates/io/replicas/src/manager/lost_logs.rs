@@ -3,15 +3,17 @@
 //! EMPTY-1: such a replica gets no new log while it is in the ISR or the ELR. An empty log would make it look clean after
 //! another restart. Heartbeats report the replica, and the controller unfences the broker only after it has taken the
 //! replica out. A controller of release 0.2 ignores the report, so the wait also ends when the broker is unfenced.
+//!
+//! EMPTY-2: if its disk may only be missing, the replica also gets no new log until the partition has a leader. It reports its
+//! log as missing, so that no election takes it for an empty one.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use metadata::MetadataImage;
+use metadata::{MetadataImage, PartitionRegistration};
 use types::TopicIdPartition;
 
 use super::ReplicaManager;
-use crate::healing::DamageReports;
 
 impl ReplicaManager {
     /// Notes the replicas without a log, when the first metadata image is applied.
@@ -42,7 +44,8 @@ impl ReplicaManager {
             return Cow::Borrowed(changed);
         }
         let is_fenced = image.broker(local).is_none_or(|broker| broker.fenced);
-        let is_released = |id: &TopicIdPartition| !is_fenced || !DamageReports::is_eligible(image, *id, local);
+        let is_held = |it: &PartitionRegistration| (is_fenced && it.is_eligible(local)) || it.awaits_log_of(local);
+        let is_released = |id: &TopicIdPartition| !image.partition(*id).is_some_and(|it| is_held(it));
         let mut due: BTreeSet<_> = lost.extract_if(.., is_released).collect();
         due.extend(changed.difference(&lost));
         Cow::Owned(due)

@@ -62,7 +62,7 @@ impl ReplicaManager {
     fn must_start_anew(&self, partition: &Partition, from: Offset) -> bool {
         let (image, local) = (self.shared.image.load(), self.shared.local);
         let registration = image.partition(partition.id());
-        let is_out = registration.is_some_and(|known| !known.isr.contains(&local) && !known.elr.contains(&local));
+        let is_out = registration.is_some_and(|known| !known.relies_on(local));
         let copied = partition.content().starting_with(from).0.size_bytes();
         let volume = self.logs.volume(partition.directory());
         // Other replicas may be copying at the same time, so one copy may take only half of the free space.

@@ -79,6 +79,7 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, delet
             (Checkpoint::Cleaner, log.recovery_point_checkpoint_interval),
             (Checkpoint::HighWatermark, log.high_watermark_checkpoint_interval),
             (Checkpoint::LogStartOffset, log.log_start_offset_checkpoint_interval),
+            (Checkpoint::SyncedFrom, log.high_watermark_checkpoint_interval),
         ];
         tokio::spawn(write_checkpoints(Arc::clone(replicas), at, checkpoints.to_vec()));
         let loaded = Instant::now();
@@ -105,7 +106,7 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, delet
         });
         tokio::spawn(check_retention(Arc::clone(replicas), at, log.retention_check_interval));
         tokio::spawn(continue_deletions(Arc::clone(replicas), at));
-        tokio::spawn(checkpoint_log_starts(Arc::clone(replicas), at));
+        tokio::spawn(write_urgent_checkpoints(Arc::clone(replicas), at));
     }
 }
 
@@ -209,14 +210,15 @@ async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kind
     }
 }
 
-/// Checkpoints a directory's log start offsets as soon as one has risen, because DeleteRecords waits for that. Offsets
-/// that rise during a write share the next one.
-async fn checkpoint_log_starts(replicas: Arc<ReplicaManager>, directory: usize) {
+/// Checkpoints a directory's log start offsets as soon as one has risen, because DeleteRecords waits for that. The same
+/// holds for the promises to sync. Changes during a write share the next one.
+async fn write_urgent_checkpoints(replicas: Arc<ReplicaManager>, directory: usize) {
     loop {
         replicas.shared().log_start_moved(directory).await;
         let job = Arc::clone(&replicas);
         // After an error, the periodic checkpoint retries.
-        let written = move || drop(job.write_checkpoints_with(directory, None, &[Checkpoint::LogStartOffset]));
+        let urgent = [Checkpoint::LogStartOffset, Checkpoint::SyncedFrom];
+        let written = move || drop(job.write_checkpoints_with(directory, None, &urgent));
         replicas.pool_of(directory).run(written).await;
     }
 }

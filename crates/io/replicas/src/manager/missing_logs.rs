@@ -2,18 +2,23 @@
 //! unmounted disk.
 
 use metadata::MetadataImage;
+use metadata::proto::{ClusterEvent, EventKind};
 
 use super::ReplicaManager;
 
 /// Maximum number of partitions listed in one warning.
 const NAMED: usize = 20;
+const ADVICE: &str = "mount the disk and restart the broker, or accept the loss with \
+    `klamm cluster elect --type unclean TOPIC/NUMBER` (or `--all`, once all other brokers run)";
 
 /// Replicas of this broker without a log in any of its directories.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct MissingLogs {
     /// Partitions that have other replicas, from which the missing log will be copied.
     pub(super) copied: Vec<String>,
-    /// Partitions whose only replica is the one with the missing log.
+    /// Partitions without a leader whose last committed records may be only on a missing disk (EMPTY-2).
+    pub(super) offline: Vec<String>,
+    /// Partitions that start empty, because their only log is missing, and nothing shows that it had a record.
     pub(super) lost: Vec<String>,
 }
 
@@ -24,7 +29,7 @@ impl ReplicaManager {
         if *self.sorted_out.lock() || self.logs.any_offline() {
             return;
         }
-        let MissingLogs { copied, lost } = self.missing_logs(image);
+        let MissingLogs { copied, offline, lost } = self.missing_logs(image);
         let empty_directories = self.logs.empty_directories().join(", ");
         if !copied.is_empty() {
             logging::warn!(
@@ -34,6 +39,9 @@ impl ReplicaManager {
                 hint = "check that all disks are mounted",
                 "logs are missing, copying them from other brokers"
             );
+        }
+        if !offline.is_empty() {
+            self.report_missing_disk(&offline);
         }
         if !lost.is_empty() {
             logging::warn!(
@@ -45,6 +53,28 @@ impl ReplicaManager {
                 "logs are missing and have no other replica"
             );
         }
+    }
+
+    fn report_missing_disk(&self, partitions: &[String]) {
+        let mut directories = self.logs.empty_directories();
+        if directories.is_empty() {
+            directories.extend(self.logs.healths().map(|it| it.path().display().to_string()));
+        }
+        let (directories, examples) = (directories.join(", "), first(partitions));
+        logging::warn!(
+            partition_count = partitions.len(),
+            examples,
+            directories,
+            effect = "the partitions stay offline unless another replica has their records",
+            hint = ADVICE,
+            "logs are missing"
+        );
+        let text = format!(
+            "broker {} has no logs of {examples} in {directories}: {ADVICE}",
+            self.shared.local
+        );
+        self.shared
+            .report_event(ClusterEvent::new(EventKind::Repair, text).warning());
     }
 
     pub(super) fn missing_logs(&self, image: &MetadataImage) -> MissingLogs {
@@ -61,7 +91,9 @@ impl ReplicaManager {
                 continue;
             }
             let name = format!("{}-{}", topic.name, id.partition);
-            if registration.replicas.len() > 1 {
+            if registration.awaits_log_of(self.shared.local) && !registration.has_complete_log() {
+                missing.offline.push(name);
+            } else if registration.replicas.len() > 1 {
                 missing.copied.push(name);
             } else {
                 missing.lost.push(name);

@@ -12,11 +12,11 @@ use config::BrokerDefaults;
 use metadata::levels::Level;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use parking_lot::{Mutex, RwLock};
-use storage::{CheckpointEntry, SeenMetadata};
+use storage::SeenMetadata;
 use tokio::sync::watch;
 use types::{ErrorCode, PartitionIndex, ProducerId, TopicIdPartition, TopicName};
 
-use super::checkpoints::Removals;
+use super::checkpoints::{LastWritten, Removals};
 use super::cleaner::CleanerSettings;
 use super::creation::Settings;
 use super::moves::Moves;
@@ -57,8 +57,8 @@ pub struct ReplicaManager {
     /// missing.
     pub(super) sorted_out: Mutex<bool>,
     /// One lock per directory, held while its checkpoints are collected and written, so that older offsets can't
-    /// overwrite newer ones. The value is the cleaner checkpoint that was written last.
-    pub(super) checkpoints: Vec<Mutex<Option<Vec<CheckpointEntry>>>>,
+    /// overwrite newer ones.
+    pub(super) checkpoints: Vec<Mutex<LastWritten>>,
     /// For each directory: whether its checkpoints may still list removed replicas.
     pub(super) removals: Vec<Removals>,
     /// Held while a metadata image is applied, because that creates and removes replicas.
@@ -267,6 +267,15 @@ impl ReplicaManager {
         }
         if image.level() >= Level::JOURNAL {
             self.logs.enable_journals();
+        }
+        if self
+            .applied
+            .lock()
+            .as_ref()
+            .is_some_and(|old| old.level() < image.level())
+        {
+            // The replicas' promises to sync are stored from level 6 on.
+            (0..self.logs.directory_count()).for_each(|at| self.shared.checkpoint_soon(at));
         }
         warn_of_ignored(self.shared.local, self.defaults(), image, delta);
         let configs = self.configs(image);

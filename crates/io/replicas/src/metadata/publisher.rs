@@ -6,12 +6,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use metadata::proto::{MetadataRecord, ReplicaLogEnd};
+use metadata::proto::{LogDetails, MetadataRecord, ReplicaLogEnd};
 use metadata::{ImageDelta, MetadataImage, ReplayError};
 use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::sync::watch;
-use types::{MetadataOffset, TopicIdPartition};
+use types::{LeaderEpoch, MetadataOffset, TopicIdPartition};
 
 use crate::broker_shared::BrokerShared;
 use crate::manager::ReplicaManager;
@@ -172,7 +172,7 @@ impl MetadataPublisher {
 
     /// Log end offsets of this broker's replicas for partitions without a leader. The list is nearly always empty.
     ///
-    /// The controller compares them if no eligible replica is left, or if an operator asks for an unclean election.
+    /// The controller compares them if no eligible replica is active, or if an operator asks for an unclean election.
     #[must_use]
     pub fn log_end_reports(&self) -> Vec<ReplicaLogEnd> {
         let image = self.shared.image.load();
@@ -181,15 +181,22 @@ impl MetadataPublisher {
             partition.is_some_and(|partition| partition.replicas.contains(&self.shared.local))
         });
         let due = next_to_report(waiting.collect(), &mut self.last_reported.lock());
-        let ends = due.into_iter().filter_map(|id| {
-            let (last_epoch, log_end) = self.replicas.partition(id)?.try_log_end()?;
-            Some(ReplicaLogEnd {
+        let report = |id: TopicIdPartition| {
+            if let Some(partition) = self.replicas.partition(id) {
+                return partition.try_log_report();
+            }
+            let is_held = image.partition(id)?.awaits_log_of(self.shared.local);
+            (is_held && self.shared.damage.lost.lock().contains(&id)).then(|| ReplicaLogEnd {
                 partition: Some(id.into()),
-                last_epoch: last_epoch.0,
-                log_end_offset: log_end.0,
+                last_epoch: LeaderEpoch::NONE.0,
+                log_end_offset: 0,
+                details: Some(LogDetails {
+                    is_missing: true,
+                    ..LogDetails::default()
+                }),
             })
-        });
-        ends.collect()
+        };
+        due.into_iter().filter_map(report).collect()
     }
 
     async fn apply(&self, image: Arc<MetadataImage>, delta: &ImageDelta) {

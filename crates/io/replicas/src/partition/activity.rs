@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use partition::SyncPromise;
 use storage::{Checkpoint, Log};
 use tokio::sync::Notify;
 use types::{Offset, TopicIdPartition};
@@ -91,15 +92,17 @@ pub(crate) struct LogOffsets {
     high_watermark: Offset,
     pub(crate) log_start: Offset,
     cleaned: Option<Offset>,
+    pub(crate) promise: SyncPromise,
 }
 
 impl LogOffsets {
-    pub(crate) fn of(log: &Log, high_watermark: Offset) -> Self {
+    pub(crate) fn of(log: &Log, high_watermark: Offset, promise: SyncPromise) -> Self {
         Self {
             recovery_point: log.recovery_point(),
             high_watermark,
             log_start: log.log_start_offset(),
             cleaned: log.cleaned_up_to(),
+            promise,
         }
     }
 
@@ -110,6 +113,7 @@ impl LogOffsets {
             Checkpoint::HighWatermark => Some(self.high_watermark),
             Checkpoint::LogStartOffset => Some(self.log_start).filter(|start| *start > Offset::ZERO),
             Checkpoint::Cleaner => self.cleaned,
+            Checkpoint::SyncedFrom => self.promise.synced_from(),
         }
     }
 }
@@ -129,13 +133,18 @@ impl State {
 impl Partition {
     /// Runs after every change of `state`, before its lock is released.
     pub(super) fn note_activity(&self, state: &mut State) {
-        let offsets = LogOffsets::of(&state.log, state.high_watermark());
+        let is_synced = state.settings.log.acknowledges_synced_end();
+        state.promise.update(is_synced, state.log.log_end_offset());
+        let offsets = LogOffsets::of(&state.log, state.high_watermark(), state.promise);
         let before = std::mem::replace(&mut state.offsets, offsets);
         if before != offsets {
             for checkpoint in Checkpoint::ALL {
                 if before.get(checkpoint) != offsets.get(checkpoint) {
                     self.shared.activity.outdate(self.directory(), &[checkpoint]);
                 }
+            }
+            if before.promise.synced_from() != offsets.promise.synced_from() {
+                self.shared.checkpoint_soon(self.directory());
             }
         }
         let is_busy = !state.retired && (state.is_busy || state.has_work());

@@ -4,16 +4,21 @@
 //!   confirmations must also be recent, unless the disk is full. A full disk may be what keeps the controller silent.
 //! - DEL-2: a replica reports a log start offset only after it is checkpointed. So DeleteRecords is answered only when
 //!   no kill and no power cut can bring the records back.
+//! - DEL-3: if a replica is fenced, the metadata gets the deletion before the response. Each new leader repeats it.
 
 use std::pin::pin;
 use std::sync::atomic::Ordering;
 
+use metadata::PartitionRegistration;
+use metadata::control::must_store_deletion;
+use metadata::proto::UnconfirmedDeletion;
+use partition::start_after_deletion;
 use storage::{LogError, RetentionPoint};
 use thiserror::Error;
 use tokio::time::{Instant, timeout_at};
 use types::{LeaderEpoch, Offset, ProducerId};
 
-use super::partition::{Partition, Role, State};
+use super::partition::{LogEpochs, Partition, Role, State};
 use super::wakes::Wakes;
 use crate::metadata::MetadataConfirmation;
 
@@ -117,8 +122,8 @@ impl Partition {
         Ok(before)
     }
 
-    /// Waits until the log of every replica on an unfenced broker starts at `before` or later. Then no new leader can
-    /// serve the deleted records. Returns the lowest log start offset (Kafka: the low watermark).
+    /// Waits until the log of every replica on an unfenced broker starts at `before` or later. Returns the
+    /// lowest log start offset (Kafka: the low watermark).
     ///
     /// # Errors
     /// This broker lost the leadership, or [`DeleteRecordsError::Pending`] at the deadline.
@@ -134,6 +139,41 @@ impl Partition {
                 return Err(DeleteRecordsError::Pending(low_watermark));
             }
         }
+    }
+
+    /// What the metadata must get before the deletion below `before` is answered (DEL-3).
+    ///
+    /// # Errors
+    /// This broker has lost the leadership.
+    pub fn unconfirmed_deletion(&self, before: Offset) -> Result<Option<UnconfirmedDeletion>, DeleteRecordsError> {
+        let (image, state) = (self.shared.image.load(), self.lock());
+        let Role::Leader(leader) = &state.role else {
+            return Err(DeleteRecordsError::NotLeader);
+        };
+        let has_confirmed = |id| id == self.shared.local || state.log_start_of(id) >= Some(before);
+        let is_needed = before > Offset::ZERO && must_store_deletion(&image, self.id, &has_confirmed);
+        let stored = image.partition(self.id).and_then(|partition| partition.deleted);
+        Ok(is_needed.then(|| UnconfirmedDeletion {
+            partition: Some(self.id.into()),
+            leader_epoch: leader.leader_epoch().0,
+            // The new entry replaces the stored one, so it covers what this leader has deleted for that.
+            log_start_offset: before.0.max(stored.map_or(0, |it| it.below.min(state.log_start().0))),
+        }))
+    }
+
+    /// Repeats the stored deletion, before this replica leads (DEL-3). Returns its high watermark.
+    pub(super) fn repeat_deletion(&self, state: &mut State, registration: &PartitionRegistration) -> Offset {
+        let Some(deleted) = registration.deleted else {
+            return state.high_watermark();
+        };
+        let epoch = LeaderEpoch(deleted.leader_epoch);
+        let start = start_after_deletion(&LogEpochs(&state.log), Offset(deleted.below), epoch);
+        // Only committed records are deleted.
+        let high_watermark = state.high_watermark().max(start);
+        state.log.hide_below(start);
+        state.log.on_high_watermark(high_watermark);
+        self.checkpoint_log_start(state);
+        high_watermark
     }
 
     /// Wakes DeleteRecords, which doesn't wait for the replica of a fenced broker.
@@ -195,7 +235,7 @@ impl Partition {
     /// Requests a checkpoint if the log start offset has risen since the last one.
     pub(super) fn checkpoint_log_start(&self, state: &State) {
         if state.log.log_start_offset() > state.checkpointed_log_start {
-            self.shared.checkpoint_log_starts(self.directory());
+            self.shared.checkpoint_soon(self.directory());
         }
     }
 

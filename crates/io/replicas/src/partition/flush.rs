@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use partition::SyncPromise;
 use storage::{Checkpoint, FlushTask, Log, LogSummary, LogTail};
 use types::Offset;
 
@@ -130,11 +131,21 @@ impl Partition {
         task.run().inspect(|_| self.lock().log.on_summarised(generation))
     }
 
+    /// Continues the promise that the start has found, or makes one. Call it before the replica gets a role.
+    pub(crate) fn resume_promise(&self, synced_from: Option<Offset>) {
+        self.lock().promise = SyncPromise::found(synced_from);
+    }
+
     /// Notes that a checkpoint file was written with these offsets.
     pub(crate) fn on_checkpointed(&self, checkpoint: Checkpoint, offsets: &LogOffsets) {
         if checkpoint == Checkpoint::LogStartOffset {
             self.on_log_start_checkpointed(offsets.log_start);
-        } else if let Some(offset) = offsets.get(checkpoint) {
+        } else if checkpoint == Checkpoint::SyncedFrom {
+            if offsets.promise.is_ending() {
+                self.lock().promise.on_removed();
+                self.count_synced_end();
+            }
+        } else if let Some(offset) = offsets.get(checkpoint).filter(|_| checkpoint != Checkpoint::Cleaner) {
             self.lock().log.on_checkpointed(checkpoint, offset);
         }
     }

@@ -101,6 +101,9 @@ async fn a_request_that_waits_for_a_sync_is_answered_when_the_setting_no_longer_
     set_flush(&partition, Some(1), None);
     let appended = append(&partition);
     set_flush(&partition, Some(10_000), None);
+    let is_waiting = partition.status().high_watermark < appended.end_offset;
+    assert!(is_waiting, "the disk may still have the promise to sync");
+    lone.replicas.write_checkpoints(0).unwrap();
     assert!(partition.has_unsynced(), "nothing has run meanwhile");
     assert_eq!(partition.status().high_watermark, appended.end_offset);
     appended.committed().await.unwrap();
@@ -143,6 +146,9 @@ async fn a_follower_acknowledges_what_is_written_unless_flush_messages_is_1() {
     assert_eq!(acknowledged(), Offset(0));
     acks.drain();
     set_flush(&partition, Some(10_000), Some(1000));
+    assert_eq!(acknowledged(), Offset(0), "the disk may still have the promise to sync");
+    acks.drain();
+    lone.replicas.write_checkpoints(0).unwrap();
     assert_eq!(acknowledged(), Offset(1));
     assert!(acks.drain().contains(&follow), "the leader is told at once");
 }

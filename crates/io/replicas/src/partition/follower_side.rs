@@ -179,7 +179,7 @@ impl Partition {
         let taken = written?;
         self.shared.delete_later(taken.deletion);
         if taken.log_start_moved {
-            self.shared.checkpoint_log_starts(self.directory());
+            self.shared.checkpoint_soon(self.directory());
         }
         self.shared.metrics.replicated_bytes.inc_by(push.records.len() as u64);
         self.run(taken.wakes);

@@ -119,7 +119,10 @@ impl Partition {
     /// one that has deleted the records which producers have written since.
     fn may_have_skipped_ahead(&self, state: &State, request: &FollowRequest) -> bool {
         let is_ahead = request.last_epoch == LeaderEpoch::NONE && request.offset > state.restart_offset();
-        let is_out = |known: &Arc<PartitionRegistration>| !known.elr.contains(&request.replica);
+        let is_out = |known: &Arc<PartitionRegistration>| {
+            // The leader's own ISR is newer than that of the metadata.
+            !known.relies_on(request.replica) || known.isr.contains(&request.replica)
+        };
         is_ahead
             && matches!(&state.role, Role::Leader(leader) if !leader.isr().counts(request.replica))
             && self.shared.image.load().partition(self.id).is_some_and(is_out)

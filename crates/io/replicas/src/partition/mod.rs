@@ -23,6 +23,7 @@ mod held_locks;
 mod indexes;
 mod leader_side;
 mod list_offsets;
+mod log_report;
 mod lost_records;
 mod mirrored;
 #[expect(clippy::module_inception, reason = "the folder's main type")]

@@ -14,7 +14,8 @@ use metadata::Mirroring;
 use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
 use partition::{
-    EpochLookup, FollowerState, IsrProposal, LeaderEffects, LeaderState, OffsetWaiters, Redirects, TransactionGuards,
+    EpochLookup, FollowerState, IsrProposal, LeaderEffects, LeaderState, OffsetWaiters, Redirects, SyncPromise,
+    TransactionGuards,
 };
 use storage::{CleaningBacklog, DirectoryHealth, Log};
 use tokio::sync::Notify;
@@ -141,6 +142,8 @@ pub(super) struct State {
     pub(super) is_busy: bool,
     /// The offsets for the checkpoints, as of the last change (IDLE-2).
     pub(super) offsets: LogOffsets,
+    /// Whether only synced records may be acknowledged. It follows the settings whenever the lock is released.
+    pub(super) promise: SyncPromise,
     pub(super) retention: RetentionPoints,
     /// The log start offset in the checkpoint file.
     pub(super) checkpointed_log_start: Offset,
@@ -247,7 +250,8 @@ impl Partition {
             tier: TierState::default(),
             end_at_round: log.log_end_offset(),
             is_busy: false,
-            offsets: LogOffsets::of(&log, high_watermark),
+            offsets: LogOffsets::of(&log, high_watermark, SyncPromise::default()),
+            promise: SyncPromise::default(),
             producer_memory: ProducerMemory::of(&log, shared.client_memory()),
             log,
             health: Arc::clone(&health),
@@ -345,11 +349,6 @@ impl Partition {
     #[must_use]
     pub fn log_end(&self) -> (LeaderEpoch, Offset) {
         end_of(&self.lock().log)
-    }
-
-    /// [`Self::log_end`] for a heartbeat, which must not wait for a disk. `None` if the log is busy.
-    pub(crate) fn try_log_end(&self) -> Option<(LeaderEpoch, Offset)> {
-        Some(end_of(&self.try_lock_for(Duration::ZERO)?.log))
     }
 
     /// On the leader: proposes to remove lagging replicas from the ISR and to add eligible ones.

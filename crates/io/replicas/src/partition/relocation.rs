@@ -129,7 +129,7 @@ impl Partition {
             self.health.store(place.health);
             self.directory.store(place.directory, Ordering::Release);
             self.shared.activity.outdate(place.directory, &storage::Checkpoint::ALL);
-            self.checkpoint_log_start(&state);
+            self.shared.checkpoint_soon(place.directory);
             flushes
         };
         // The copy is fully synced, so requests that waited for a sync can complete now.

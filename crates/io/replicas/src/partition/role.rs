@@ -59,8 +59,7 @@ impl Partition {
             state.partition_epoch = registration.partition_epoch;
             state.mirroring = registration.mirroring;
             state.undelete_epoch = registration.undelete_epoch;
-            let is_complete = registration.recovery != LeaderRecovery::Recovering
-                && (registration.isr.contains(&local) || registration.elr.contains(&local));
+            let is_complete = registration.recovery != LeaderRecovery::Recovering && registration.relies_on(local);
             state.complete_since = is_complete.then_some(state.complete_since.unwrap_or(registration.leader_epoch));
             if state.resigned_in == Some(registration.leader_epoch) {
                 return RoleChange::Leaderless;
@@ -95,7 +94,9 @@ impl Partition {
             // A new leader or follower schedules an fsync if the topic's flush settings require one. After a restart,
             // the log counts as synced only up to its last checkpoint. Without this fsync, the high watermark would
             // wait for the next periodic fsync.
-            (wakes, change, if anew { state.sync_due() } else { None })
+            // The report for an election waits for it, too.
+            let is_due = anew || change == RoleChange::Leaderless;
+            (wakes, change, if is_due { state.sync_due() } else { None })
         };
         self.log_starts.notify_waiters();
         self.run(wakes);
@@ -159,6 +160,7 @@ impl Partition {
                 .log
                 .assign_epoch_start(registration.leader_epoch, state.log.log_end_offset());
         }
+        let high_watermark = self.repeat_deletion(state, registration);
         let (mut leader, effects) = LeaderState::new(
             LeadershipStart {
                 local: self.shared.local,
@@ -169,7 +171,7 @@ impl Partition {
                 isr: registration.isr.clone(),
                 log_end_offset: state.log.log_end_offset(),
                 acknowledgeable_end: state.acknowledgeable_end(),
-                high_watermark: state.high_watermark(),
+                high_watermark,
                 min_insync_replicas: state.settings.min_insync_replicas,
                 lag_time_max_ms: self.shared.lag_time_max_ms,
             },
@@ -265,7 +267,7 @@ impl State {
     /// The end offset that this replica acknowledges, as a follower or as the leader. Normally it is the log end
     /// offset. With `flush.messages=1`, it is the end of the durable records.
     pub(super) fn acknowledgeable_end(&self) -> Offset {
-        let waits_for_sync = self.settings.log.acknowledges_synced_end();
+        let waits_for_sync = self.settings.log.acknowledges_synced_end() || self.promise.is_binding();
         let waits_for_sync = waits_for_sync && !bugs::is_planted(bugs::Bug::AckBeforeWrite);
         if waits_for_sync {
             self.log.durable_end()

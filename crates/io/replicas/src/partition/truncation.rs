@@ -82,7 +82,7 @@ impl Partition {
         // would never get its marker. A cut removes the followers from the ISR and the ELR, whose members must not become empty.
         let (image, local) = (self.shared.image.load(), self.shared.local);
         let known = image.partition(self.id);
-        let is_electable = known.is_some_and(|known| known.isr.contains(&local) || known.elr.contains(&local));
+        let is_electable = known.is_some_and(|known| known.relies_on(local));
         if state.mirroring != Mirroring::Never && target.0 <= answer.deleted_below && !is_electable {
             // `deleted_below` may be the end of a gap, with records below it. The leader's next answer has its log start.
             let start = state.log.log_start_offset().min(Offset(answer.deleted_below));

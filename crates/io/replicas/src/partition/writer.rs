@@ -223,7 +223,7 @@ impl Partition {
         }
         if state.lowerings.pending().is_some() {
             // Whoever has truncated the log normally writes the checkpoint, but may have been cancelled.
-            self.shared.checkpoint_log_starts(self.directory());
+            self.shared.checkpoint_soon(self.directory());
             return Err(NotWritten::AwaitsCheckpoint);
         }
         let pending = match state.log.begin_append(batches, now) {

@@ -35,18 +35,22 @@ pub enum Checkpoint {
     LogStartOffset,
     /// Offsets up to which logs are compacted.
     Cleaner,
+    /// The replicas that sync records before they acknowledge them, with the offset from which they have done so. Kafka has no
+    /// such file. It exists from level 6 on, and only while it has an entry.
+    SyncedFrom,
 }
 
 impl Checkpoint {
     /// All kinds of checkpoint file.
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::RecoveryPoint,
         Self::HighWatermark,
         Self::LogStartOffset,
         Self::Cleaner,
+        Self::SyncedFrom,
     ];
 
-    /// Kafka's file name.
+    /// The file's name.
     #[must_use]
     pub fn file_name(self) -> &'static str {
         match self {
@@ -54,6 +58,7 @@ impl Checkpoint {
             Self::HighWatermark => "replication-offset-checkpoint",
             Self::LogStartOffset => "log-start-offset-checkpoint",
             Self::Cleaner => "cleaner-offset-checkpoint",
+            Self::SyncedFrom => "klamm.synced",
         }
     }
 }
@@ -191,6 +196,12 @@ impl LogDirectory {
     /// `Storage` if a file can't be written or synced.
     pub fn write_checkpoint(&self, checkpoint: Checkpoint, entries: &[CheckpointEntry]) -> Result<(), DirectoryError> {
         let path = self.path().join(checkpoint.file_name());
+        if checkpoint == Checkpoint::SyncedFrom && entries.is_empty() {
+            for path in [copy_path(&path), path] {
+                ignore_not_found(self.file_system().remove_file(&path)).during("remove", &path)?;
+            }
+            return self.sync_names();
+        }
         write_with_copy(self.file_system(), &path, &checkpoint_file::encode(entries.iter())).during("write", &path)
     }
 }

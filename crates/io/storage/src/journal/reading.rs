@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use journal::{Fate, FileNumber, Head, Held, Ledger, Limits, Sequence, groups};
@@ -138,7 +139,14 @@ impl Journal {
         }
     }
 
+    /// Whether the start has found that committed records may be lost.
+    #[must_use]
+    pub fn is_damaged(&self) -> bool {
+        self.is_damaged.load(Ordering::Relaxed)
+    }
+
     fn report_damage(&self, file: FileNumber, reason: &str) {
+        self.is_damaged.store(true, Ordering::Relaxed);
         tracing::warn!(
             path = %self.path_of(file).display(), reason,
             effect = "after a power cut, the replicas get the missing records from other brokers",

@@ -35,6 +35,8 @@ pub struct Journal {
     /// Held while the head is written.
     pub(super) stored: Mutex<()>,
     pub(super) has_head: AtomicBool,
+    /// Whether the start has found that committed groups are lost.
+    pub(super) is_damaged: AtomicBool,
     /// Whether the ledger has a fence that isn't durable. It changes only under the ledger's lock.
     pub(super) has_new_fence: AtomicBool,
     /// The entries of earlier processes, until their log is open.
@@ -63,6 +65,7 @@ impl Journal {
             writer: Mutex::default(),
             stored: Mutex::default(),
             has_head: AtomicBool::new(false),
+            is_damaged: AtomicBool::new(false),
             has_new_fence: AtomicBool::new(false),
             found: Mutex::default(),
         };

@@ -255,6 +255,12 @@ impl Log {
             .flat_map(|(_, damage)| damage)
     }
 
+    /// Whether a segment is damaged or suspect.
+    #[must_use]
+    pub fn has_damage(&self) -> bool {
+        self.damage.first_segment().is_some()
+    }
+
     /// Whether a segment is suspect or damaged, or `klamm.damaged` still says so.
     #[must_use]
     pub fn needs_healing(&self) -> bool {

@@ -127,9 +127,14 @@ impl Log {
             return Ok(Retired::default());
         }
         self.check_range(offset)?;
-        self.log_start_offset = offset;
-        self.epochs.truncate_from_start(offset);
+        self.hide_below(offset);
         self.delete_oldest(self.closed_below_start(), now)
+    }
+
+    /// Advances the log start offset, at most to the log end, without touching the disk. The segments below it stay (RET-3).
+    pub fn hide_below(&mut self, offset: Offset) {
+        self.log_start_offset = self.log_start_offset.max(offset.min(self.log_end_offset));
+        self.epochs.truncate_from_start(self.log_start_offset);
     }
 
     /// Deletes the segments whose records are all below the log start, also the active one. It ignores `retention.ms`

@@ -124,7 +124,7 @@ impl Log {
                 known.checkpointed.segment = self.restart_offsets(offset).segment;
             }
             Checkpoint::HighWatermark => known.checkpointed.high_watermark = offset,
-            Checkpoint::LogStartOffset | Checkpoint::Cleaner => {}
+            Checkpoint::LogStartOffset | Checkpoint::Cleaner | Checkpoint::SyncedFrom => {}
         }
     }
 

@@ -60,9 +60,11 @@ pub use mirrors::{SOURCE_EPOCH_MAX, check_new_mirror, has_epoch_jumped, has_epoc
 pub use partitions::alter_partition::{AlterPartitionError, alter_partition};
 pub use partitions::alter_partition_reassignments::{ReassignmentError, alter_partition_reassignments};
 pub use partitions::change_report::{ChangeKind, ChangeReport};
-pub use partitions::elect_last_known::{elect_last_known, is_waiting_for_reports};
+pub use partitions::elect_last_known::{elect_last_known, has_enough_reports, is_waiting_for_reports};
 pub use partitions::elect_leaders::{ElectLeadersError, elect_leaders, leaderless_of};
+pub use partitions::log_comparison::REPORTED_EPOCHS;
 pub use partitions::rebalance_leaders::rebalance_leaders;
+pub use partitions::store_deletions::must_store_deletion;
 pub use partitions::tier_mark::change_bucket;
 pub use requests::{Sender, decide_one, sender};
 pub use security::check_security_level;

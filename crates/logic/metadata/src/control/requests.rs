@@ -5,6 +5,7 @@ use types::ErrorCode;
 use super::balance::{balance, balancer_step, report_load};
 use super::events::report_events;
 use super::mirrors::{change_mirror, renew_mirror_epochs};
+use super::partitions::store_deletions::store_deletions;
 use super::restore::restore;
 use super::schema_ids::store_schema_id;
 use super::security::{
@@ -88,6 +89,7 @@ requests! {
     ReportLoad from Broker: report_load(image, request)?,
     ReportEvents from Broker: report_events(image, request),
     AlterPartition from Broker: alter_partition(image, request, context)?,
+    StoreDeletions from Broker: store_deletions(image, request, context)?,
     AllocateProducerIds from Broker: allocate_producer_ids(image, request)?,
     StoreSchemaId from Broker: store_schema_id(image, request.id),
     RenewMirrorEpochs from Broker: renew_mirror_epochs(image, request)?,

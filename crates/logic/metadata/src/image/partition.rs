@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use types::{BrokerId, LeaderEpoch, PartitionEpoch, TopicIdPartition};
 
+use super::FormerMember;
 use crate::proto;
 use crate::record::{ReplayError, uuid_bytes};
 
@@ -65,6 +66,10 @@ pub struct PartitionRegistration {
     /// The last known ELR (KIP-966): replicas that an unclean shutdown removed from the ISR or ELR. The list is empty
     /// while the ISR has at least `min.insync.replicas` members.
     pub last_known_elr: Vec<BrokerId>,
+    /// The replicas that have left the ISR and the ELR since the last unclean election, the latest first.
+    pub former_members: Vec<FormerMember>,
+    /// A deletion of records that a replica may have missed.
+    pub deleted: Option<proto::DeletedRecords>,
     /// The leader; `None` if no replica can lead.
     pub leader: Option<BrokerId>,
     /// The leader epoch. It grows with every leadership change, including the loss of a leader.
@@ -102,6 +107,8 @@ impl PartitionRegistration {
             isr,
             elr: Vec::new(),
             last_known_elr: Vec::new(),
+            former_members: Vec::new(),
+            deleted: None,
             leader_epoch: LeaderEpoch(0),
             partition_epoch: PartitionEpoch(0),
             adding: Vec::new(),
@@ -147,6 +154,8 @@ impl PartitionRegistration {
             isr: broker_ids(&record.isr),
             elr: broker_ids(&record.elr),
             last_known_elr: broker_ids(&record.last_known_elr),
+            former_members: record.former_members.iter().map(FormerMember::from_record).collect(),
+            deleted: record.deleted,
             leader: leader_from(record.leader),
             leader_epoch: LeaderEpoch(record.leader_epoch),
             partition_epoch: PartitionEpoch(record.partition_epoch),
@@ -169,6 +178,8 @@ impl PartitionRegistration {
             isr: numbers(&self.isr),
             elr: numbers(&self.elr),
             last_known_elr: numbers(&self.last_known_elr),
+            former_members: self.former_members.iter().map(|it| it.to_record()).collect(),
+            deleted: self.deleted,
             leader: self.leader.map_or(-1, |leader| leader.0),
             leader_epoch: self.leader_epoch.0,
             partition_epoch: self.partition_epoch.0,
@@ -224,6 +235,12 @@ impl PartitionRegistration {
         replace(&mut self.last_known_elr, change.last_known_elr.as_ref());
         replace(&mut self.adding, change.adding.as_ref());
         replace(&mut self.removing, change.removing.as_ref());
+        if let Some(former) = &change.former_members {
+            self.former_members = former.members.iter().map(FormerMember::from_record).collect();
+        }
+        if let Some(deleted) = change.deleted {
+            self.deleted = Some(deleted).filter(|deleted| deleted.below > 0);
+        }
         if let Some(leader) = leader {
             self.leader = leader;
         }

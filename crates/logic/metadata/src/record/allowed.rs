@@ -5,8 +5,8 @@
 //! level. `schema_tests` checks `allowed_at` against the levels in the `.proto` file.
 
 use crate::levels::Level;
-use crate::proto::MetadataRecord;
 use crate::proto::metadata_record::Record;
+use crate::proto::{MetadataRecord, Partition};
 
 impl MetadataRecord {
     /// Whether every node of a cluster at `level` understands this record with all its fields.
@@ -21,6 +21,11 @@ impl MetadataRecord {
 fn since(record: &Record) -> Level {
     match record {
         Record::ClusterLevel(_) => Level(2),
+        Record::Partition(partition) if has_election_fields(partition) => Level::ELECTIONS,
+        Record::KeptTopic(topic) if topic.partitions.iter().any(has_election_fields) => Level::ELECTIONS,
+        Record::PartitionChange(change) if change.former_members.is_some() || change.deleted.is_some() => {
+            Level::ELECTIONS
+        }
         Record::RescuedTopic(topic) if !topic.strangers.is_empty() => Level::RECOVERY,
         Record::KeptTopic(topic) if !topic.returned_ends.is_empty() => Level::RECOVERY,
         Record::SchemaIds(_) => Level::RECOVERY,
@@ -70,4 +75,8 @@ fn since(record: &Record) -> Level {
         | Record::FeatureLevel(_)
         | Record::ClientQuota(_) => Level::FIRST,
     }
+}
+
+fn has_election_fields(partition: &Partition) -> bool {
+    !partition.former_members.is_empty() || partition.deleted.is_some()
 }

@@ -53,5 +53,8 @@ pub fn were_all_leaders_asked(image: &MetadataImage, confirmed: &MetadataImage) 
 pub fn are_all_eligible_asked(image: &MetadataImage) -> bool {
     let asked: Vec<BrokerId> = asked_brokers(image).collect();
     let mut partitions = image.topics().flat_map(|topic| topic.partitions.iter());
-    partitions.all(|partition| partition.isr.iter().chain(&partition.elr).all(|id| asked.contains(id)))
+    partitions.all(|partition| {
+        let mut eligible = partition.replicas.iter().filter(|id| partition.relies_on(**id));
+        eligible.all(|id| asked.contains(id))
+    })
 }

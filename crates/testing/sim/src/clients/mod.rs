@@ -13,5 +13,5 @@ pub(crate) use client::Client;
 pub(crate) use producer::Writer;
 pub(crate) use topics::{configuration, deletion};
 pub(crate) use workload::{
-    COMMIT_MS, CREATE_MS, Clients, FETCH_WAIT_MS, GROUP, REBALANCE_MS, SESSION_MS, TOPIC, values_of,
+    COMMIT_MS, CREATE_MS, Clients, FETCH_WAIT_MS, GROUP, REBALANCE_MS, SESSION_MS, TOPIC, UNCLEAN_ELECTION, values_of,
 };

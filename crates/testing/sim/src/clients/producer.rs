@@ -86,7 +86,9 @@ impl Clients {
             serial: 0,
         };
         while !self.stopping() {
-            producer.burst().await;
+            if !self.is_quiet() {
+                producer.burst().await;
+            }
             producer.client.rest(1..writer.pause_ms).await;
         }
         self.writing.fetch_sub(1, Ordering::Relaxed);

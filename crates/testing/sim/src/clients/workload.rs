@@ -29,6 +29,8 @@ pub(crate) const COMMIT_MS: i32 = 1_500;
 pub(crate) const FETCH_WAIT_MS: i32 = 250;
 /// Timeout in requests that create topics.
 pub(crate) const CREATE_MS: i32 = 2_000;
+/// The type of an unclean election in ElectLeaders.
+pub(crate) const UNCLEAN_ELECTION: i8 = 1;
 
 /// State that all clients share.
 #[derive(Debug, Clone)]
@@ -48,6 +50,8 @@ pub(crate) struct Clients {
     pub(crate) epochs: Arc<Mutex<Epochs>>,
     /// Set when the producers must stop.
     pub(crate) stop: Arc<AtomicBool>,
+    /// Set while the producers must begin no batch. They still retry the earlier ones.
+    pub(crate) quiet: Arc<AtomicBool>,
     /// The number of producers that are still running.
     pub(crate) writing: Arc<AtomicUsize>,
 }
@@ -55,6 +59,10 @@ pub(crate) struct Clients {
 impl Clients {
     pub(crate) fn stopping(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_quiet(&self) -> bool {
+        self.quiet.load(Ordering::Relaxed)
     }
 
     /// The simulated milliseconds since the run began. Only a client's task may call this.

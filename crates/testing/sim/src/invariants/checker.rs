@@ -7,7 +7,8 @@ use ::metadata::{MetadataImage, PartitionRegistration};
 use types::{BrokerId, LeaderEpoch, MetadataOffset, Offset, TopicIdPartition};
 
 use super::{
-    CommittedLog, answers, claims, committed_offsets, high_watermark, leader, levels, metadata, oracle, ownership,
+    CommittedLog, answers, claims, committed_offsets, deletions, high_watermark, leader, levels, metadata, oracle,
+    ownership,
 };
 use crate::clients::TOPIC;
 use crate::fabric::NodeId;
@@ -19,7 +20,7 @@ use crate::view::NodeView;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// The guarantee's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7,
-    /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, HEAL, VALID, REST, SHR-1 to SHR-6, STR-1 to STR-3,
+    /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, DEL-3, HEAL, VALID, REST, SHR-1 to SHR-6, STR-1 to STR-3,
     /// MIR-1 to MIR-11, TIER-1 to TIER-5, POINT-1, BAL-1 to BAL-5, SCH-1, SCH-2, UNDO-1 to UNDO-4, TRUE, LIVE, FAULT.
     pub id: &'static str,
     /// A description of what the check found.
@@ -36,6 +37,7 @@ impl Violation {
 #[derive(Debug, Default)]
 pub(crate) struct Invariants {
     committed: CommittedLog,
+    deletions: deletions::Deletions,
     high_watermark: high_watermark::HighWatermarks,
     leader: leader::Leaders,
     metadata: metadata::Metadata,
@@ -77,6 +79,7 @@ impl Invariants {
         self.leader.check(views)?;
         self.metadata.check(views)?;
         levels::check(running, self.metadata.newest())?;
+        self.deletions.check(views, history, self.metadata.newest())?;
         self.high_watermark.check(views, ailing)
     }
 
@@ -131,6 +134,7 @@ impl Invariants {
     /// Lets a partition replace its records from `offset` on with those of `epoch` or a later one.
     pub(crate) fn allow_truncation(&mut self, id: TopicIdPartition, offset: Offset, epoch: LeaderEpoch) {
         self.committed.allow_truncation(id, offset, epoch);
+        self.deletions.on_truncation(id, offset);
     }
 
     /// Lets compaction remove a partition's tombstones.

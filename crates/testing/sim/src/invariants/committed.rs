@@ -117,6 +117,11 @@ impl CommittedLog {
         self.fixed.get(&id).is_some_and(|fixed| fixed.is_compacted)
     }
 
+    /// Whether `delete.retention.ms` is short enough for a tombstone to expire during the run.
+    pub(crate) fn may_remove_tombstones(&self, id: TopicIdPartition) -> bool {
+        self.fixed.get(&id).is_some_and(|it| it.compacted.tombstones_expire)
+    }
+
     /// The number of records that compaction has removed from a partition.
     pub(crate) fn removed_from(&self, id: TopicIdPartition) -> usize {
         self.fixed.get(&id).map_or(0, |fixed| fixed.compacted.removed())

@@ -6,6 +6,7 @@ mod claims;
 mod committed;
 mod committed_offsets;
 mod compacted;
+mod deletions;
 mod high_watermark;
 mod last_stable_offset;
 mod leader;

@@ -1,7 +1,7 @@
 //! The workload that checks KEEP, HEAL, VALID and UNDO of docs/reference/promises.md. It runs instead of the ordinary
 //! clients. Stored bytes are damaged, files and metadata are lost, and an administrator acts while replicas are away.
 //!
-//! - `course`: the phases of a run. `schedule`: its random faults and administration.
+//! - `course`: the phases of a run. `schedule`: its random faults and administration. `quiet`: failovers without later writes.
 //! - `damage`: harms files. `copies`: allows a fault only if one good copy of each record stays.
 //! - `producer`, `invalid_batches`, `reader`, `offsets`, `administrator`: the clients.
 //! - `undoer`: deletes and undeletes a topic. `undo`, `bookmarks`: check its records, configs and offsets.
@@ -18,6 +18,8 @@ mod bookmarks;
 mod copies;
 mod course;
 mod damage;
+#[cfg(test)]
+mod election_tests;
 mod identities;
 mod idle;
 mod invalid_batches;
@@ -26,6 +28,7 @@ mod lost_metadata;
 mod offsets;
 mod producer;
 mod proofs;
+mod quiet;
 mod reader;
 mod rescue;
 mod rest;

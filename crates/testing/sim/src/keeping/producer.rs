@@ -40,6 +40,7 @@ pub(super) struct Producer {
     /// The leaders are cached until a request fails, so deposed leaders get requests, too.
     leaders: BTreeMap<TopicIdPartition, NodeId>,
     transaction: Option<usize>,
+    acks: i16,
 }
 
 impl Producer {
@@ -57,12 +58,17 @@ impl Producer {
             sequences: BTreeMap::new(),
             leaders: BTreeMap::new(),
             transaction: None,
+            acks: -1,
         }
     }
 
     /// Writes random records to random partitions until the clients stop.
     pub(super) async fn run(mut self) {
         while !self.router.client.clients.stopping() {
+            if self.router.client.clients.is_quiet() {
+                self.router.client.rest(50..100).await;
+                continue;
+            }
             let mut is_written = true;
             for _ in 0..self.router.client.dice.random_range(1..4) {
                 is_written = is_written && self.send_any().await;
@@ -132,6 +138,16 @@ impl Producer {
         false
     }
 
+    /// Sends one batch once with `acks=1`, which a leader accepts even alone. It may be lost until a consumer has read it.
+    pub(super) async fn send_to_leader(mut self, id: TopicIdPartition, changes: &[Change]) {
+        while self.identity == ProducerIdAndEpoch::NONE {
+            self.init().await;
+        }
+        self.acks = 1;
+        let (_, batch) = self.build(id, changes);
+        self.produce(id, batch).await;
+    }
+
     /// Builds a batch, and enters its records in the ledger. Returns the number of the first one.
     fn build(&mut self, id: TopicIdPartition, changes: &[Change]) -> (usize, Option<Bytes>) {
         let mut ledger = self.ledger.lock();
@@ -175,7 +191,7 @@ impl Producer {
             .with_partition_data(vec![partition]);
         let request = ProduceRequest::default()
             .with_transactional_id(self.name())
-            .with_acks(-1)
+            .with_acks(self.acks)
             .with_timeout_ms(COMMIT_MS)
             .with_topic_data(vec![topic]);
         let response = self.router.client.call(node, PRODUCE_VERSION, &request, ANSWER).await;

@@ -155,6 +155,12 @@ impl Ledger {
             || rules.any(|(rules, until)| rules.retention_ms.is_some_and(|ms| until - sent.timestamp.0 >= ms))
     }
 
+    /// Whether a response that names this topic may be about an earlier topic of the same name.
+    pub(super) fn may_be_replaced(&self, topic: &str) -> bool {
+        let topic = self.image.as_ref().and_then(|image| image.topic(topic));
+        topic.is_none_or(|topic| self.proofs.may_be_gone(topic.id))
+    }
+
     /// Whether compaction may have removed this record at `offset`.
     fn may_be_compacted(&self, number: Number, offset: Offset) -> bool {
         let sent = &self.sent[number];

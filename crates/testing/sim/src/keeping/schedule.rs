@@ -74,7 +74,11 @@ pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
         let pause = world.scenario.faults.pause_ms(&mut world.dice) / 3;
         world.run_for(pause)?;
     }
-    match world.dice.random_range(0..20) {
+    let ending = world.dice.random_range(0..20);
+    if world.dice.random_ratio(if world.scenario.synced { 3 } else { 1 }, 4) {
+        world.fail_over_quietly()?;
+    }
+    match ending {
         0 => world.lose_all_metadata()?,
         1..3 => world.keeping.ends_with_rescue = true,
         _ => {}
@@ -163,7 +167,7 @@ fn restore_beside_laggard(world: &mut World) -> Result<(), Violation> {
 
 impl World {
     /// `count` different nodes in a random order.
-    fn any_replicas(&mut self, count: usize) -> Vec<NodeId> {
+    pub(super) fn any_replicas(&mut self, count: usize) -> Vec<NodeId> {
         let mut nodes: Vec<NodeId> = self.hosts.keys().copied().collect();
         nodes.shuffle(&mut self.dice);
         nodes.truncate(count);

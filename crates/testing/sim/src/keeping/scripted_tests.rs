@@ -24,12 +24,12 @@ use crate::tests::{calm, start_log};
 use crate::world::{Scenario, Workload, World};
 
 pub(super) type Outcome = Result<(), Violation>;
-type Script = fn(&mut World) -> Outcome;
+pub(super) type Script = fn(&mut World) -> Outcome;
 
 /// A replica that can catch up has done so after this time.
 const CATCH_UP_MS: u64 = 8_000;
 
-fn scenario(bug: Option<Bug>) -> Scenario {
+pub(super) fn scenario(bug: Option<Bug>) -> Scenario {
     start_log();
     Scenario {
         workload: Workload::Keeping,
@@ -50,13 +50,13 @@ pub(super) fn finds(bug: Bug, script: Script, promises: &[&str]) {
 
 impl World {
     /// Creates the topic with one partition, which the first replica leads.
-    fn create(&mut self, replicas: &[NodeId], configs: Configs) -> Result<TopicIdPartition, Violation> {
+    pub(super) fn create(&mut self, replicas: &[NodeId], configs: Configs) -> Result<TopicIdPartition, Violation> {
         self.administer(replicas[0], TOPIC, Action::Create(vec![replicas.to_vec()], configs))?;
         self.first_partition(TOPIC)
     }
 
     /// Writes one batch, and then commits or aborts if `end` says so.
-    fn write(
+    pub(super) fn write(
         &mut self,
         mut producer: Producer,
         changes: Vec<Change>,
@@ -73,7 +73,7 @@ impl World {
     }
 
     /// Writes batches of five records with keys from 100 on, and pauses after each.
-    fn fill(&mut self, batches: u32, pause_ms: u64) -> Outcome {
+    pub(super) fn fill(&mut self, batches: u32, pause_ms: u64) -> Outcome {
         let mut producer = self.producer(None);
         for batch in 0..batches {
             let changes = (0..5).map(|at| (100 + batch * 5 + at, true));

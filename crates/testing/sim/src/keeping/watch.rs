@@ -120,8 +120,14 @@ impl Ledger {
         }
     }
 
-    /// Checks that a search by time skipped no record.
+    /// Checks that a search by time found no older record, and skipped none.
     fn judge_search(&self, searched: &Searched) -> Result<(), Violation> {
+        let log = self.logs.get(&searched.partition);
+        let found = log.and_then(|log| log.at.get(&searched.offset));
+        if found.is_some_and(|number| self.sent[*number].timestamp < searched.timestamp) {
+            let why = format!("{}: {searched:?} finds an older record", self.name(searched.partition));
+            return Err(Violation::new("HEAL", why));
+        }
         let mut below = self.due(searched.partition, Offset::ZERO..searched.offset);
         match below.find(|(_, number)| self.sent[*number].timestamp >= searched.timestamp) {
             Some((offset, _)) => Err(Violation::new(

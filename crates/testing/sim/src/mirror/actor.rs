@@ -348,7 +348,10 @@ impl Actor {
         let sent = self.router.ask(Target::Leader(place), 2, &request, |it| {
             Some(it.topics.first()?.partitions.first()?.error_code)
         });
-        sent.await.map(drop)
+        sent.await?;
+        let history = &self.router.client.clients.history;
+        history.deleted(name(place).as_str(), place.index(), below);
+        Ok(())
     }
 
     /// Sends DeleteTopics once. It names the id, because a mirror soon creates the topic again.

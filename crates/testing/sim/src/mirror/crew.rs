@@ -69,7 +69,7 @@ impl Sites<'_> {
                 .and_then(|id| Some(self.image(site).partition(id)?.replicas.clone()));
             let nodes = BTreeSet::from_iter(nodes.iter().flatten().map(|node| node.0));
             for node in nodes {
-                // A follower starts after its leader if that was elected before it learned of a deletion.
+                // A follower starts after its leader if that was elected during a deletion, which was never confirmed.
                 let id = self.id(site, place);
                 let mut replicas = self.worlds[site]
                     .views()

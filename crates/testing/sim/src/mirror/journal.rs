@@ -16,6 +16,9 @@ use crate::transactions::Place;
 use crate::view::{OFFSETS_TOPIC, partitions_of};
 use crate::world::LOOK_EVERY_MS;
 
+/// The number that a reader notes for a tombstone.
+const NO_VALUE: usize = usize::MAX;
+
 /// A response about a partition.
 #[derive(Debug)]
 pub(crate) enum Response {
@@ -172,9 +175,9 @@ fn is_read_right(written: Written<'_>, range: &Range<Offset>, mut values: BTreeM
         visible
             .filter(|record| range.contains(&record.offset))
             .all(|record| match values.remove(&record.offset) {
-                // A tombstone may have expired.
-                _ if record.value.is_none() => true,
+                Some(value) if record.value.is_none() => value == NO_VALUE,
                 Some(value) => record.value == Some(value.to_string().into()),
+                None if record.value.is_none() && written.0.may_remove_tombstones(written.1) => true,
                 None => written.is_compacted() && written.is_replaced(&record),
             });
     has_all && values.is_empty()

@@ -105,7 +105,10 @@ impl Administrator {
                 // The simulator allows the deletion at its next check.
                 client.rest(20..30).await;
                 let request = deletion(TopicName(TOPIC.into()), partition, *below);
-                let _ = client.call(leader.node, 2, &request, ANSWER).await;
+                let response = client.call(leader.node, 2, &request, ANSWER).await.ok();
+                if response.and_then(|it| Some(it.topics.first()?.partitions.first()?.error_code)) == Some(0) {
+                    client.clients.history.deleted(TOPIC, partition, *below);
+                }
             }
         }
     }

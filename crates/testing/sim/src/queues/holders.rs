@@ -14,8 +14,8 @@ pub(super) fn check(story: &Story<'_>) -> Result<(), Violation> {
                 return Err(story.broken("SHR-2", tale, "was delivered while a member held it"));
             }
         }
-        // An acknowledgement below the start offset succeeds, whoever sends it. A deletion moves the start offset in
-        // the leader's memory, and a new leader may not know of it.
+        // An acknowledgement below the start offset succeeds, whoever sends it. A deletion moves the start offset
+        // before it is confirmed, and a new leader may not know of it then.
         if story.deleted_ms(tale.offset).is_some() {
             continue;
         }

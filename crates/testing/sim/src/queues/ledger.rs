@@ -158,6 +158,8 @@ pub(crate) struct Queue {
     /// Each DeleteRecords, with the time at which it was sent.
     pub(super) deletions: Vec<(Position, u64)>,
     pub(super) stored: Vec<Stored>,
+    /// The share-partition of each snapshot in `__share_group_state`, and whether it has a state or is a tombstone.
+    pub(super) snapshots: BTreeMap<Offset, (types::TopicIdPartition, bool)>,
     /// The offset in `__share_group_state` after the last record of `stored`.
     pub(super) stored_end: Offset,
     /// For offsets in `__share_group_state`, the last time at which no record from there on was committed.

@@ -1,8 +1,10 @@
 //! Adds the cluster's committed records to the ledger, each time the invariants are checked.
 
+use std::collections::BTreeMap;
+
 use coordinator::share_state::{RecordKey, ShareSnapshotValue, ShareUpdateValue};
 use records::{Record, Tail, batches};
-use types::Offset;
+use types::{Offset, TopicIdPartition};
 
 use super::course::LETTERS;
 use super::ledger::{Queue, Stored};
@@ -42,12 +44,14 @@ impl World {
             let committed = self.invariants.committed();
             // A restore gives up the snapshots after its point.
             queue.stored_end = queue.stored_end.min(committed.end(id));
+            queue.snapshots.split_off(&queue.stored_end);
             let batches = committed
                 .bytes_from(id, queue.stored_end)
                 .flat_map(|it| batches(it, Tail::Whole));
             for record in batches.flatten().flat_map(|batch| batch.records()).flatten().flatten() {
                 queue.has_missed_states |= record.offset > queue.stored_end;
                 queue.stored_end = record.offset.next();
+                queue.note_snapshot(&record);
                 match decode(&record, self.now_ms, queue) {
                     Some(stored) => queue.stored.push(stored),
                     // The state of a deleted topic ends with a tombstone.
@@ -55,9 +59,35 @@ impl World {
                     None => self.history.odd("FAULT", format!("{SHARE_STATE_TOPIC} has {record:?}")),
                 }
             }
-            // The coordinator deletes the records that a snapshot has replaced.
+            let has_seen_all = committed.saw_everything() && !may_be_unseen && !queue.has_missed_states;
+            let needed = queue.first_needed_state().filter(|_| has_seen_all);
+            let mut replicas = views.iter().filter_map(|view| view.replicas.get(&id));
+            if let Some(leader) = replicas.find(|it| it.is_leader && needed.is_some_and(|at| at < it.log_start)) {
+                let why = format!("the last snapshot at {needed:?} of {SHARE_STATE_TOPIC} is deleted: {leader:?}");
+                self.history.odd("KEEP", why);
+            }
+            // A snapshot and its deletion may both fall between two checks, so the invariants can't know the limit.
             self.invariants.allow_deletion(id, Offset(i64::MAX));
         }
+    }
+}
+
+impl Queue {
+    fn note_snapshot(&mut self, record: &Record) {
+        if let Some(Ok(RecordKey::Snapshot(key))) = record.key.as_deref().map(RecordKey::decode) {
+            let id = TopicIdPartition {
+                topic_id: key.partition.topic_id,
+                partition: key.partition.partition,
+            };
+            self.snapshots.insert(record.offset, (id, record.value.is_some()));
+        }
+    }
+
+    /// The lowest offset of any share-partition's last snapshot. The coordinator may delete the records below it.
+    fn first_needed_state(&self) -> Option<Offset> {
+        let snapshots = self.snapshots.iter();
+        let last = BTreeMap::from_iter(snapshots.map(|(offset, (id, has_state))| (*id, has_state.then_some(*offset))));
+        last.into_values().flatten().min()
     }
 }
 

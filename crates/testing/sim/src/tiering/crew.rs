@@ -57,8 +57,8 @@ impl World {
                 continue;
             };
             for node in registration.isr.iter() {
-                // A follower may start after its leader: its retention works on other segments, and an unclean leader
-                // may have missed a deletion.
+                // A follower may start after its leader: its retention works on other segments, and the leader
+                // may have missed a deletion that was never confirmed.
                 let is_leader = registration.leader == Some(*node);
                 let from = if is_leader { Offset::ZERO } else { self.deletable(id) };
                 readers.push(self.actor().read_replica(node.0, place, from..end));

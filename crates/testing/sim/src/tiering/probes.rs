@@ -92,11 +92,12 @@ impl World {
                     let first = batches
                         .flat_map(|it| records_of(&it))
                         .find(|it| it.offset >= start && it.timestamp >= probe.batch.max_timestamp);
-                    first.is_some_and(|first| (Offset::ZERO..=first.offset).contains(&found))
-                        && written
-                            .batches(found)
-                            .next()
-                            .is_some_and(|batch| is_late(&batch.header))
+                    // `first` skips the markers, and the records that may be deleted by now.
+                    let is_skipped = |header: &BatchHeader| is_late(header) && (found < start || header.is_control());
+                    let may_be_earlier = written.batches(found).next().is_some_and(|it| is_skipped(&it.header));
+                    first.is_some_and(|first| {
+                        found == first.offset || (may_be_earlier && (Offset::ZERO..first.offset).contains(&found))
+                    })
                 }
                 Answer::EndOfEpoch(end) => {
                     let next = kept.find(|header| header.leader_epoch > probe.batch.leader_epoch);

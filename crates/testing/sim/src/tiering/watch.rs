@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use tier::proto::Point;
-use types::{BrokerId, Offset, TimestampMs, TopicIdPartition};
+use types::{Offset, TimestampMs, TopicIdPartition};
 
 use super::plan::{RETENTION_BYTES, RETENTION_MS, Retention};
 use crate::clients::TOPIC;
@@ -42,8 +42,6 @@ pub(super) struct Seen {
     pub(super) newest_point: Option<(String, Point)>,
     /// The time of the newest incomplete point.
     pub(super) incomplete_ms: i64,
-    /// The ELR of the partition that gets DeleteRecords.
-    elr: Vec<BrokerId>,
     next_probe_ms: u64,
 }
 
@@ -67,7 +65,7 @@ impl World {
         for replica in views.iter().flat_map(|view| view.replicas.values()) {
             self.check_starts(replica)?;
         }
-        self.check_deletion(views)?;
+        self.check_deletion()?;
         if self.now_ms >= self.tiering.seen.next_probe_ms {
             self.tiering.seen.next_probe_ms = self.now_ms + PROBE_EVERY_MS;
             self.send_probe();
@@ -165,20 +163,10 @@ impl World {
         )
     }
 
-    /// Deleted records don't return from the bucket. Without tiered records, a leader from the ELR may have missed the
-    /// deletion, and uploads what its disk has.
-    fn check_deletion(&mut self, views: &[NodeView]) -> Outcome {
-        let Some(partition) = self.registration_of(Place::Output) else {
-            return Ok(());
-        };
-        let (mark, leader, elr) = (partition.tier.clone(), partition.leader, partition.elr.to_vec());
-        let old_elr = std::mem::replace(&mut self.tiering.seen.elr, elr);
-        let below = &mut self.tiering.answers.lock().deleted_below;
-        if leader.is_some_and(|it| old_elr.contains(&it)) && mark.as_ref().is_none_or(|it| !it.has_remote()) {
-            let view = views.iter().find(|view| Some(BrokerId(view.node)) == leader);
-            let replica = view.and_then(|view| view.replicas.get(&self.id_of(Place::Output)));
-            *below = replica.map_or(Offset::ZERO, |it| it.log_start).min(*below);
-        }
+    /// Deleted records don't return from the bucket.
+    fn check_deletion(&self) -> Outcome {
+        let mark = self.registration_of(Place::Output).and_then(|it| it.tier.clone());
+        let below = self.tiering.answers.lock().deleted_below;
         let has_returned = mark
             .as_ref()
             .is_some_and(|mark| mark.has_remote() && mark.start_offset < below.0);

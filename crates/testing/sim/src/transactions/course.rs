@@ -76,17 +76,12 @@ pub(crate) fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Viola
 
 fn start_clients(world: &mut World) {
     let (clients, seed, scenario) = (world.clients.clone(), world.seed(), world.scenario);
-    let mut compacted = vec![
+    let compacted = [
         ("cleanup.policy", "compact".to_owned()),
         ("segment.ms", "300".to_owned()),
         ("flush.ms", "300".to_owned()),
+        ("delete.retention.ms", "200".to_owned()),
     ];
-    // Use a short `delete.retention.ms` only if writes are synced and no disk is restored from an old copy. As in
-    // Kafka, a disk copy older than this retention could hold records whose transaction marker all other replicas have
-    // removed.
-    if !(scenario.faults.disks && scenario.faults.restores) && scenario.synced {
-        compacted.push(("delete.retention.ms", "200".to_owned()));
-    }
     world.spawn(async move {
         clients.create_topic(seed, TOPIC, scenario.partitions, &[], None).await;
         clients.create_topic(seed, TABLE, 1, &compacted, None).await;

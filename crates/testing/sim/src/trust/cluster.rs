@@ -2,20 +2,23 @@
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bucket::Bucket;
 use rand::Rng;
 use storage::testing::{Operation, Step};
 use types::{BrokerId, TimestampMs};
+use wire::messages::ElectLeadersRequest;
 
 use super::course::{Plan, Story};
 use super::ledger::Ledger;
 use super::restores::Restore;
+use crate::clients::{CREATE_MS, Client, UNCLEAN_ELECTION};
 use crate::dialer::Site;
 use crate::fabric::NodeId;
 use crate::faults::{Crash, Fault};
 use crate::hosts::End;
-use crate::mirror::Outcome;
+use crate::mirror::{Crew, Outcome};
 use crate::tiering::KEEP_MS;
 use crate::view::newest_image;
 use crate::world::World;
@@ -177,6 +180,25 @@ impl Story<'_, '_> {
             self.world(site).end(node, how, 20);
         }
         self.world(site).look()
+    }
+
+    /// The partitions of blank brokers wait for their disks. The operator accepts the loss with unclean elections.
+    pub(super) fn give_up_disks(&mut self, site: Site) -> Outcome {
+        let world = self.world(site);
+        let mut client = Client::new(world.clients.clone(), world.scenario.seed);
+        let request = ElectLeadersRequest::default()
+            .with_election_type(UNCLEAN_ELECTION)
+            .with_topic_partitions(None)
+            .with_timeout_ms(CREATE_MS);
+        let task = world.client_handle().spawn(async move {
+            loop {
+                let node = client.any_broker();
+                let _ = client.call(node, 2, &request, Duration::from_millis(500)).await;
+                client.rest(50..200).await;
+            }
+        });
+        let _elections = Crew(vec![task.abort_handle()]);
+        self.within(3_000, |sites| sites.worlds[site].is_calm()).map(drop)
     }
 
     /// Ends the faults, and waits until the cluster has recovered.

@@ -251,6 +251,10 @@ impl Story<'_, '_> {
         self.check_all(operator)?;
         if mishap == Move::BlankSource {
             self.restart_brokers(A, End::Wipe)?;
+            // In the other runs, the source's partitions stay offline.
+            if !self.world(A).scenario.seed.is_multiple_of(4) {
+                self.give_up_disks(A)?;
+            }
         } else {
             let id = self
                 .sites

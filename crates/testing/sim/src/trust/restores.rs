@@ -208,7 +208,8 @@ impl Story<'_, '_> {
         let site = self.home;
         self.sites.count(site, "loss of all brokers");
         self.restart_brokers(site, End::Wipe)?;
-        self.within(3_000, |sites| sites.worlds[site].is_calm())?;
+        self.sites.run_for(POINTS_MS)?;
+        self.give_up_disks(site)?;
         self.sites.run_for(POINTS_MS)?;
         // The cluster must remember the loss.
         if self.one_in(2) {

@@ -1,13 +1,17 @@
 //! DeleteRecords (21): raises log start offsets. As in Kafka, the response waits until the leader and every replica on
-//! a live broker have raised theirs. So a new leader never serves the deleted records again.
+//! a live broker have raised theirs.
 //!
-//! Unlike in Kafka, these replicas have also checkpointed the offset, so it survives a kill of all of them.
+//! Unlike in Kafka, these replicas have also checkpointed the offset, so it survives a kill of all of them. For the replicas on
+//! other brokers, the metadata gets it. So no new leader serves the deleted records again.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Operation, Resource};
+use metadata::proto::control_request::Request;
+use metadata::proto::control_response::Response;
+use metadata::proto::{StoreDeletionsRequest, UnconfirmedDeletion};
 use metadata::schemas::is_registrys;
 use replicas::{DeleteRecordsError, KafkaError, Partition};
 use tokio::time::Instant;
@@ -68,16 +72,23 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     let mut topics = Vec::with_capacity(begun.len());
     for (name, partitions) in begun {
-        let mut results = Vec::with_capacity(partitions.len());
+        let mut finished = Vec::with_capacity(partitions.len());
         for (index, deleted) in partitions {
-            let (error, low_watermark) = match deleted {
-                Ok((partition, before)) => match finish(&broker, &partition, before, deadline).await {
-                    Ok(start) => (ErrorCode::None, start.0),
-                    Err(DeleteRecordsError::Pending(start)) => (ErrorCode::RequestTimedOut, start.0),
-                    Err(error) => (error.code(), NO_LOW_WATERMARK),
-                },
-                Err(error) => (error, NO_LOW_WATERMARK),
+            let outcome = match deleted {
+                Ok((partition, before)) => finish(&broker, &partition, before, deadline).await,
+                Err(error) => Outcome::failed(error),
             };
+            finished.push((index, outcome));
+        }
+        store_unconfirmed(&broker, finished.iter_mut().map(|(_, outcome)| outcome), deadline).await;
+        let mut results = Vec::with_capacity(finished.len());
+        for (
+            index,
+            Outcome {
+                error, low_watermark, ..
+            },
+        ) in finished
+        {
             results.push(
                 DeleteRecordsPartitionResult::default()
                     .with_partition_index(index)
@@ -94,17 +105,69 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &DeleteRecordsResponse::default().with_topics(topics))
 }
 
-/// Deletes tiered records, too, and waits for the followers. Returns the low watermark.
-async fn finish(
-    broker: &BrokerContext,
-    partition: &Partition,
-    before: Offset,
-    deadline: Instant,
-) -> Result<Offset, DeleteRecordsError> {
-    if let Some(tier) = &broker.tier {
-        tier.delete_records(partition, before, deadline).await?;
+/// The response for one partition.
+struct Outcome {
+    error: ErrorCode,
+    low_watermark: i64,
+    /// What the metadata must get before the response.
+    unconfirmed: Option<UnconfirmedDeletion>,
+}
+
+impl Outcome {
+    fn failed(error: ErrorCode) -> Self {
+        Self {
+            error,
+            low_watermark: NO_LOW_WATERMARK,
+            unconfirmed: None,
+        }
     }
-    partition.deleted_everywhere(before, deadline).await
+}
+
+/// Deletes tiered records, too, and waits for the followers.
+async fn finish(broker: &BrokerContext, partition: &Partition, before: Offset, deadline: Instant) -> Outcome {
+    let finished = async {
+        if let Some(tier) = &broker.tier {
+            tier.delete_records(partition, before, deadline).await?;
+        }
+        Ok(Outcome {
+            error: ErrorCode::None,
+            low_watermark: partition.deleted_everywhere(before, deadline).await?.0,
+            unconfirmed: partition.unconfirmed_deletion(before)?,
+        })
+    };
+    finished.await.unwrap_or_else(|error| match error {
+        DeleteRecordsError::Pending(start) => Outcome {
+            low_watermark: start.0,
+            ..Outcome::failed(error.code())
+        },
+        error => Outcome::failed(error.code()),
+    })
+}
+
+/// Gives the metadata the deletions that a replica has missed, in one request. Those that it doesn't get fail.
+async fn store_unconfirmed(broker: &BrokerContext, outcomes: impl Iterator<Item = &mut Outcome>, deadline: Instant) {
+    let waiting: Vec<_> = outcomes.filter(|outcome| outcome.unconfirmed.is_some()).collect();
+    if waiting.is_empty() {
+        return;
+    }
+    let request = Request::StoreDeletions(StoreDeletionsRequest {
+        broker_id: broker.shared.local.0,
+        broker_epoch: broker.shared.broker_epoch().0,
+        deletions: waiting.iter().filter_map(|it| it.unconfirmed.clone()).collect(),
+    });
+    let patience = deadline.saturating_duration_since(Instant::now()).max(WAIT_MIN);
+    let response = broker.controllers.request(request, patience).await.ok();
+    let stored = match response.and_then(|response| response.response) {
+        Some(Response::StoreDeletions(response)) => response.stored,
+        _ => Vec::new(),
+    };
+    for (at, outcome) in waiting.into_iter().enumerate() {
+        match stored.get(at) {
+            Some(true) => {}
+            Some(false) => *outcome = Outcome::failed(ErrorCode::NotLeaderOrFollower),
+            None => *outcome = Outcome::failed(ErrorCode::RequestTimedOut),
+        }
+    }
 }
 
 fn exists(broker: &BrokerContext, topic: &TopicName, asked: &DeleteRecordsPartition) -> Result<(), ErrorCode> {

@@ -96,9 +96,7 @@ fn a_successor_may_catch_up(
     leaving: BrokerId,
 ) -> bool {
     partition.replicas.iter().any(|replica| {
-        *replica != leaving
-            && image.is_active(*replica)
-            && !image.is_replica_full(id, *replica)
-            && serves_as_well(image, *replica, leaving)
+        let fitness = Liveness::without(image, leaving).fitness(id, *replica);
+        fitness.is_active() && fitness.has_room && serves_as_well(image, *replica, leaving)
     })
 }

@@ -3,9 +3,10 @@
 //! When a restarted broker registers (a new incarnation), the controller also removes the broker's leaderships and
 //! raises their leader epochs. This happens even if the old process was never fenced. Without new epochs, records that
 //! the broker lost in the restart would seem to belong to the current leader epoch. After an unclean shutdown, the
-//! broker also leaves the ISRs and ELRs, because its logs may lack acknowledged records.
+//! broker also leaves the ISRs and ELRs, because its logs may lack acknowledged records. It stays a witness for the logs
+//! that it had synced (`log_comparison`).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, TopicIdPartition};
@@ -18,7 +19,9 @@ use crate::control::topics::kept_topics::unclean_records;
 use crate::control::{ControlContext, Decision};
 use crate::image::{BrokerRegistration, MetadataImage};
 use crate::levels::{LevelMismatch, Release};
-use crate::proto::{MetadataRecord, ProducerIds, RegisterBroker, RegisterBrokerRequest, RegisterBrokerResponse};
+use crate::proto::{
+    FormerLog, MetadataRecord, ProducerIds, RegisterBroker, RegisterBrokerRequest, RegisterBrokerResponse,
+};
 
 /// Why a registration is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -88,7 +91,7 @@ pub fn register_broker(
     }
 
     let unclean = unclean_partitions(image, request)?;
-    let mut records = leave_leaderships(image, id, &unclean, context);
+    let mut records = leave_leaderships(image, request, &unclean, context);
     records.extend(unclean_records(image, id.0, |topic| match &unclean {
         Unclean::All => true,
         Unclean::Some(partitions) => partitions.iter().any(|it| it.topic_id == topic),
@@ -198,13 +201,16 @@ enum Unclean {
     Some(BTreeSet<TopicIdPartition>),
 }
 
-fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) -> Result<Unclean, RegisterBrokerError> {
+/// The broker's log directories store the broker epoch of its last registration. If that epoch differs from the one in the
+/// metadata, the directories were restored, replaced or wiped, or missed the registration. They may then lack acknowledged
+/// records (KIP-966).
+fn has_other_directories(image: &MetadataImage, request: &RegisterBrokerRequest) -> bool {
     let registered = image.broker(BrokerId(request.broker_id)).map(|broker| broker.epoch.0);
-    // The broker's log directories store the broker epoch of its last registration. If that epoch differs from the one
-    // in the metadata, the directories were restored, replaced or wiped, or missed the registration. They may then lack
-    // acknowledged records (KIP-966).
-    let other_epoch = registered.is_some() && request.previous_broker_epoch != registered;
-    if request.unclean_shutdown || other_epoch {
+    registered.is_some() && request.previous_broker_epoch != registered
+}
+
+fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) -> Result<Unclean, RegisterBrokerError> {
+    if request.unclean_shutdown || has_other_directories(image, request) {
         return Ok(Unclean::All);
     }
     let ids = request
@@ -218,10 +224,22 @@ fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) ->
 
 fn leave_leaderships(
     image: &MetadataImage,
-    id: BrokerId,
+    request: &RegisterBrokerRequest,
     unclean: &Unclean,
     context: &ControlContext<'_>,
 ) -> Vec<MetadataRecord> {
+    let id = BrokerId(request.broker_id);
+    let synced: BTreeMap<_, BTreeSet<i32>> = request
+        .synced_topics
+        .iter()
+        .filter_map(|topic| Some((image.topic(&topic.name)?.id, topic.partitions.iter().copied().collect())))
+        .collect();
+    let is_doubtful = has_other_directories(image, request) || request.has_seen_lost_metadata;
+    let log_of = |partition: TopicIdPartition| match synced.get(&partition.topic_id) {
+        _ if is_doubtful => FormerLog::Doubtful,
+        Some(indexes) if indexes.contains(&partition.partition.0) => FormerLog::Synced,
+        Some(_) | None => FormerLog::Unsynced,
+    };
     let liveness = Liveness::without(image, id);
     image
         .partitions_of(id)
@@ -232,7 +250,7 @@ fn leave_leaderships(
                 Unclean::Some(partitions) => partitions.contains(&partition),
             };
             let builder = if is_unclean {
-                builder.without_unclean(id)
+                builder.without_unclean(id, log_of(partition))
             } else {
                 builder.without_in_sync(id)
             };

@@ -12,7 +12,7 @@ use crate::control::decision::check_broker_epoch;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
 use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::MetadataImage;
-use crate::proto::{PartitionId, ReplicasDamagedRequest, ReplicasDamagedResponse};
+use crate::proto::{FormerLog, PartitionId, ReplicasDamagedRequest, ReplicasDamagedResponse};
 
 /// The maximum number of replicas that one request changes. The broker reports the remaining ones again.
 const REPLICAS_MAX: usize = crate::record::REPORTED_REPLICAS_MAX;
@@ -35,17 +35,15 @@ pub fn replicas_damaged(
     let mut reported = named(&request.damaged, false);
     reported.extend(named(&request.lost, true));
     let change = |(id, is_lost): (TopicIdPartition, bool)| {
-        let builder = PartitionChangeBuilder::new(Liveness::without(image, broker), id, context.defaults)?;
+        let liveness = Liveness::without(image, broker);
+        let builder = PartitionChangeBuilder::new(liveness, id, context.defaults)?;
         let partition = builder.partition();
         let can_lead = |member: &BrokerId| {
-            *member != broker
-                && image.is_active(*member)
-                && image.is_reachable(*member)
-                && !image.is_replica_offline(id, *member)
+            let fitness = liveness.fitness(id, *member);
+            fitness.is_active() && fitness.is_reachable
         };
-        let is_eligible = partition.isr.contains(&broker) || partition.elr.contains(&broker);
-        let leaves = is_eligible && (is_lost || partition.isr.iter().any(can_lead));
-        leaves.then(|| builder.without_unclean(broker).build())?
+        let leaves = partition.relies_on(broker) && (is_lost || partition.isr.iter().any(can_lead));
+        leaves.then(|| builder.without_unclean(broker, FormerLog::Unsynced).build())?
     };
     Ok(Decision {
         records: reported.into_iter().filter_map(change).take(REPLICAS_MAX).collect(),

@@ -18,11 +18,9 @@ pub(crate) fn take_over(
 ) -> Vec<MetadataRecord> {
     let waits = |partition: &TopicIdPartition| {
         image.partition(*partition).is_some_and(|found| {
-            found.leader.is_none_or(|leader| {
-                !liveness.is_reachable(leader)
-                    || !image.accepts_leaders(leader)
-                    || image.is_replica_full(*partition, leader)
-            })
+            found
+                .leader
+                .is_none_or(|leader| !liveness.fitness(*partition, leader).is_faultless())
         })
     };
     image

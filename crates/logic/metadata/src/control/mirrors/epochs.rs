@@ -11,7 +11,8 @@ use crate::control::decision::check_broker_epoch;
 use crate::control::{ApiError, Decision};
 use crate::image::{MetadataImage, Mirroring, PartitionRegistration};
 use crate::proto::{
-    BrokerIds, MetadataRecord, PartitionChange, RenewMirrorEpochsRequest, RenewMirrorEpochsResponse, RenewedEpoch,
+    BrokerIds, DeletedRecords, FormerMembers, MetadataRecord, PartitionChange, RenewMirrorEpochsRequest,
+    RenewMirrorEpochsResponse, RenewedEpoch,
 };
 use crate::record::{partition_from, uuid_bytes};
 
@@ -82,6 +83,7 @@ fn renewal(id: TopicIdPartition, partition: &PartitionRegistration, renewed: &Re
         change.isr = Some(BrokerIds { ids });
         change.elr = Some(BrokerIds::default());
         change.last_known_elr = Some(BrokerIds::default());
+        change.former_members = (!partition.former_members.is_empty()).then(FormerMembers::default);
     }
     change
 }
@@ -102,6 +104,8 @@ pub(super) fn mirrored_change(
 ) -> PartitionChange {
     PartitionChange {
         mirrored: Some(true),
+        // The source decides on the log start from now on.
+        deleted: partition.deleted.map(|_| DeletedRecords::default()),
         leader_epoch: partition.leader_epoch.next().0.max(above(source_epoch)),
         ..stop_change(id, partition)
     }

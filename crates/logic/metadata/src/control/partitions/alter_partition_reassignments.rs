@@ -138,7 +138,9 @@ fn reassign(
         return Err(ReassignmentError::NoneInSync);
     }
     if is_waiting_for_reports(partition)
-        && let Some(broker) = eligible_last(image, id, context.defaults).find(|broker| !replicas.contains(broker))
+        && let Some(broker) = eligible_last(image, id, context.defaults)
+            .into_iter()
+            .find(|broker| !replicas.contains(broker))
     {
         return Err(ReassignmentError::EligibleLast(broker));
     }

@@ -97,7 +97,7 @@ fn kind_of(old: &PartitionRegistration, new: &PartitionRegistration) -> Option<C
     let has_lost_member = |from: &[BrokerId], to: &[BrokerId]| from.iter().any(|replica| !to.contains(replica));
     // The partition may still be recovering from an earlier unclean election. In that case, only a leader from outside
     // the ISR and ELR indicates a new unclean election.
-    let was_ineligible = |leader: BrokerId| !old.isr.contains(&leader) && !old.elr.contains(&leader);
+    let was_ineligible = |leader: BrokerId| !old.relies_on(leader);
     let is_recovering = |partition: &PartitionRegistration| partition.recovery == LeaderRecovery::Recovering;
     if is_recovering(new) && (!is_recovering(old) || new.leader.is_some_and(was_ineligible)) {
         Some(ChangeKind::UncleanElection)
@@ -152,13 +152,14 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
             }
         },
         Request::ElectLeaders(_) => "a client has requested an election".to_owned(),
-        Request::ElectLastKnown(_) => "the last known ELR has reported its log end offsets".to_owned(),
+        Request::ElectLastKnown(_) => "the replicas have reported their logs".to_owned(),
         Request::RebalanceLeaders(_) => "the preferred leader is in sync".to_owned(),
         Request::AlterPartitionReassignments(_) => "a client has changed a reassignment".to_owned(),
         Request::AlterConfigs(_) => "a client has changed a configuration".to_owned(),
         Request::ChangeMirror(_) | Request::RenewMirrorEpochs(_) => "a mirror has changed the partition".to_owned(),
         Request::Balance(_) => "a client has changed a broker's mode, or cancelled moves".to_owned(),
         Request::BalancerStep(_) => "the balancer has changed the replicas".to_owned(),
+        Request::StoreDeletions(_) => "a client has deleted records".to_owned(),
         // These requests change no existing partition.
         Request::CreateTopics(_)
         | Request::DeleteTopics(_)

@@ -1,19 +1,23 @@
-//! Elects a leader for a partition without eligible replicas: the member of the last known ELR with the longest log.
-//! The last known ELR holds the replicas that were eligible leaders (KIP-966) until they shut down uncleanly. Once
-//! no eligible replica is left, it holds all replicas (META-12).
+//! Elects a leader for a partition whose ISR and ELR have no active replica, by comparing the logs (`log_comparison`).
 //!
-//! *Every* member must have registered again and reported its log end. A missing member could be the only replica that
-//! holds some acknowledged records. Until all members have reported, the partition has no leader, unless an operator
-//! starts an unclean election. That election compares the logs that are available.
+//! - With a witness, the reports of a majority of the replicas are enough. The other logs guard against a witness whose volume
+//!   is an old snapshot.
+//! - Without one, no eligible replica may be left, and *every* member of the last known ELR must have reported. An absent member
+//!   could be the only replica with some acknowledged records. The last known ELR then holds all replicas (META-12).
+//! - A missing disk isn't an empty one. It may have the only copy of the last committed records, so without a witness the
+//!   partition waits for it, or for an unclean election.
 
 use std::collections::BTreeMap;
 
-use types::{BrokerEpoch, BrokerId, LeaderEpoch, TopicIdPartition};
+use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 
+use super::eligibility::can_be_elected;
+use super::log_comparison::{Choice, compare, is_missing};
+use super::release_5_order;
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, ControlDefaults, Decision};
 use crate::image::{MetadataImage, PartitionRegistration};
-use crate::proto::{ElectLastKnownRequest, ElectLastKnownResponse, LastKnownItem, LogEndReport};
+use crate::proto::{ElectLastKnownRequest, ElectLastKnownResponse, FormerLog, LogEndReport, MetadataRecord};
 
 /// Whether the partition can only get a leader by comparing the logs of its last known ELR, or by an unclean election.
 #[must_use]
@@ -24,8 +28,25 @@ pub fn is_waiting_for_reports(partition: &PartitionRegistration) -> bool {
         && !partition.last_known_elr.is_empty()
 }
 
-/// Elects the replica that has reported the longest log. A partition is skipped until every member of its last known
-/// ELR has reported its log end.
+/// Whether the reports of these replicas may be enough for an election.
+#[must_use]
+pub fn has_enough_reports(partition: &PartitionRegistration, has_reported: &dyn Fn(BrokerId) -> bool) -> bool {
+    has_all_reports(partition, has_reported) || has_majority_with_witness(partition, has_reported)
+}
+
+fn has_all_reports(partition: &PartitionRegistration, has_reported: &dyn Fn(BrokerId) -> bool) -> bool {
+    is_waiting_for_reports(partition) && partition.last_known_elr.iter().all(|id| has_reported(*id))
+}
+
+fn has_majority_with_witness(partition: &PartitionRegistration, has_reported: &dyn Fn(BrokerId) -> bool) -> bool {
+    let settled = || partition.replicas.iter().filter(|id| !partition.adding.contains(id));
+    let is_witness = |id: &BrokerId| partition.former_log(*id) == Some(FormerLog::Synced) && has_reported(*id);
+    partition.leader.is_none()
+        && partition.replicas.iter().any(is_witness)
+        && 2 * settled().filter(|id| has_reported(**id)).count() > settled().count()
+}
+
+/// Elects the replica with the best log. A partition is skipped until it has enough reports.
 pub fn elect_last_known(
     image: &MetadataImage,
     request: &ElectLastKnownRequest,
@@ -41,12 +62,9 @@ pub fn elect_last_known(
         let Some(id) = id.filter(|id| !elected.contains_key(id)) else {
             continue;
         };
-        let leader = image
-            .partition(id)
-            .and_then(|partition| farthest(image, id, partition, item, context.defaults));
-        let record = leader.and_then(|leader| {
+        let record = choose(image, id, &item.reports, context.defaults).and_then(|choice| {
             let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
-            builder.election(Election::LastKnown(leader)).build()
+            elect_chosen(builder, choice)
         });
         if let Some(record) = record {
             records.push(record);
@@ -61,103 +79,97 @@ pub fn elect_last_known(
     }
 }
 
-fn farthest(
-    image: &MetadataImage,
-    partition_id: TopicIdPartition,
-    partition: &PartitionRegistration,
-    item: &LastKnownItem,
-    defaults: &ControlDefaults,
-) -> Option<BrokerId> {
-    if !is_waiting_for_reports(partition) {
-        return None;
-    }
-    let mut reports = current_reports(image, partition_id, &item.reports);
-    reports.retain(|broker, _| partition.last_known_elr.contains(broker));
-    if !partition.last_known_elr.iter().all(|it| reports.contains_key(it)) {
-        return None;
-    }
-    longest_of(image, partition_id, &reports, defaults)
+/// The change that elects the winner of a comparison, and makes it repeat a deletion that it has missed.
+pub(super) fn elect_chosen(builder: PartitionChangeBuilder<'_>, choice: Choice) -> Option<MetadataRecord> {
+    let stored = builder.partition().deleted.map_or(0, |deleted| deleted.below);
+    let missed = Some(choice.deleted_below).filter(|below| *below > stored);
+    let builder = builder.deleted_below(missed.unwrap_or(0));
+    builder.election(Election::Compared(choice)).build()
 }
 
-/// The active replica that has reported the longest log. `first` would lead without a comparison, and only loses to a log
-/// that is known to be as long as its own. So there is no result if it hasn't reported, as with an earlier release.
-pub(super) fn longest_reported(
+fn choose(
+    image: &MetadataImage,
+    id: TopicIdPartition,
+    reports: &[LogEndReport],
+    defaults: &ControlDefaults,
+) -> Option<Choice> {
+    let partition = image.partition(id)?;
+    let mut reports = current_reports(image, id, reports);
+    let has_reported = |broker: BrokerId| reports.iter().any(|report| report.broker_id == broker.0);
+    if !has_all_reports(partition, &has_reported) {
+        let choice =
+            has_majority_with_witness(partition, &has_reported).then(|| compare(image, id, &reports, defaults));
+        return choice.flatten().filter(|choice| choice.is_proven);
+    }
+    // After an undelete or a rescue, the list names the logs of its plan.
+    let is_known = |broker| partition.last_known_elr.contains(&broker) || partition.former_log(broker).is_some();
+    reports.retain(|report| is_known(BrokerId(report.broker_id)));
+    if waits_for_disk(image, id, &reports, defaults) {
+        return None;
+    }
+    compare(image, id, &reports, defaults)
+}
+
+/// Whether an election could lose records that a missing disk has.
+///
+/// With `min.insync.replicas=1`, the disk that failed last is nearly always the only one that is known to be current. The operator
+/// has accepted its loss with that setting, so the partition goes on if another replica has a log.
+fn waits_for_disk(
+    image: &MetadataImage,
+    id: TopicIdPartition,
+    reports: &[&LogEndReport],
+    defaults: &ControlDefaults,
+) -> bool {
+    let (Some(partition), Some(topic)) = (image.partition(id), image.topic_by_id(id.topic_id)) else {
+        return false;
+    };
+    let needs_one_copy = image.min_insync_replicas(&topic.name, defaults.min_insync_replicas) == 1;
+    let has_other_log = reports.iter().any(|report| report.log_end_offset > 0);
+    reports.iter().any(|report| is_missing(report))
+        && !partition.has_complete_log()
+        && !(needs_one_copy && has_other_log)
+}
+
+/// The choice of an operator's unclean election. `first` would lead without a comparison, and only loses to a log that was
+/// compared with its own. So there is no result if it hasn't reported.
+pub(super) fn best_reported(
     image: &MetadataImage,
     id: TopicIdPartition,
     reports: &[LogEndReport],
     first: BrokerId,
     defaults: &ControlDefaults,
-) -> Option<BrokerId> {
+) -> Option<Choice> {
     let reports = current_reports(image, id, reports);
-    longest_of(image, id, &reports, defaults).filter(|_| reports.contains_key(&first))
+    let choice = compare(image, id, &reports, defaults)?;
+    // The operator may have overruled the wait for a majority.
+    let is_proven = false;
+    let has_first = reports.iter().any(|report| report.broker_id == first.0);
+    has_first.then_some(Choice { is_proven, ..choice })
 }
 
-/// The reports of replicas that could lead now.
+/// The reports of replicas that could lead now, in the order of the assignment.
 fn current_reports<'a>(
     image: &MetadataImage,
-    partition_id: TopicIdPartition,
-    reports: &'a [LogEndReport],
-) -> BTreeMap<BrokerId, &'a LogEndReport> {
-    let current = |report: &&LogEndReport| {
-        let id = BrokerId(report.broker_id);
-        // The replica's log directory may have failed since the report.
-        image.is_active(id)
-            && !image.is_replica_offline(partition_id, id)
-            && image
-                .broker(id)
-                .is_some_and(|broker| broker.epoch == BrokerEpoch(report.broker_epoch))
-    };
-    reports
-        .iter()
-        .filter(current)
-        .map(|report| (BrokerId(report.broker_id), report))
-        .collect()
-}
-
-fn longest_of(
-    image: &MetadataImage,
-    partition_id: TopicIdPartition,
-    reports: &BTreeMap<BrokerId, &LogEndReport>,
-    defaults: &ControlDefaults,
-) -> Option<BrokerId> {
-    let partition = image.partition(partition_id)?;
-    // If several logs are equally long, the first replica with room on its disk wins. `max_by_key` returns the last
-    // maximum, so the order is reversed.
-    let members = partition.replicas.iter().rev();
-    let longest = members
-        .filter_map(|member| reports.get(member))
-        // An epoch that the partition has never had comes from a damaged batch, whose CRC doesn't cover it.
-        .max_by_key(|report| {
-            let is_plausible = report.last_epoch <= partition.leader_epoch.0;
-            let has_room = !image.is_replica_full(partition_id, BrokerId(report.broker_id));
-            (is_plausible, report.last_epoch, report.log_end_offset, has_room)
-        })?;
-    // A log whose records have all expired has no epoch. If it ends later, the other logs have only deleted records, and would
-    // use offsets again that consumers have passed. That is certain only for a replica that was eligible last, because any
-    // other one may have missed an unclean election. A log that ends at 0 may be on a new disk, so the next one counts.
-    let expired = eligible_last(image, partition_id, defaults)
-        .filter_map(|member| reports.get(&member))
-        .find(|report| report.log_end_offset > 0)
-        .filter(|report| report.last_epoch == LeaderEpoch::NONE.0 && report.log_end_offset > longest.log_end_offset);
-    Some(BrokerId(expired.unwrap_or(longest).broker_id))
-}
-
-/// The members of the last known ELR that were eligible last, the latest first.
-///
-/// A replica joins the last known ELR at its front, and those of META-12 at its end. If records were committed since the last
-/// unclean election, at least `min.insync.replicas` have joined at the front (META-5). After an undelete or a rescue, the list
-/// only names the holders of logs.
-pub(super) fn eligible_last(
-    image: &MetadataImage,
     id: TopicIdPartition,
-    defaults: &ControlDefaults,
-) -> impl Iterator<Item = BrokerId> {
-    let min_isr = image.topic_by_id(id.topic_id).map_or(0, |topic| {
-        image.min_insync_replicas(&topic.name, defaults.min_insync_replicas)
-    });
-    image
-        .partition(id)
-        .filter(|partition| partition.leader_epoch != partition.undelete_epoch)
-        .into_iter()
-        .flat_map(move |partition| partition.last_known_elr.iter().copied().take(min_isr))
+    reports: &'a [LogEndReport],
+) -> Vec<&'a LogEndReport> {
+    let current = |replica: &BrokerId| {
+        // The replica's log directory may have failed since the report.
+        let broker = image.broker(*replica).filter(|_| can_be_elected(image, id, *replica))?;
+        let is_current = |it: &&LogEndReport| it.broker_id == replica.0 && BrokerEpoch(it.broker_epoch) == broker.epoch;
+        reports.iter().rfind(is_current)
+    };
+    let replicas = image.partition(id).into_iter().flat_map(|it| &it.replicas);
+    replicas.filter_map(current).collect()
+}
+
+/// The replicas of a waiting partition that may have records which the others lack.
+pub(super) fn eligible_last(image: &MetadataImage, id: TopicIdPartition, defaults: &ControlDefaults) -> Vec<BrokerId> {
+    match image.partition(id).map(|partition| &partition.former_members[..]) {
+        None | Some([]) => release_5_order::eligible_last(image, id, defaults).collect(),
+        Some(members) => {
+            let last = members.iter().filter(|member| member.was_eligible_last());
+            last.map(|member| member.broker).collect()
+        }
+    }
 }

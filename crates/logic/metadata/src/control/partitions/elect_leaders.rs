@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use types::{PartitionIndex, TopicIdPartition};
 
-use crate::control::partitions::elect_last_known::longest_reported;
+use crate::control::partitions::elect_last_known::{best_reported, elect_chosen};
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, Decision, after};
 use crate::image::MetadataImage;
@@ -121,19 +121,14 @@ fn elect(
     let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)
         .ok_or(ElectLeadersError::UnknownPartition)?;
     let partition = builder.partition();
-    let (has_it, election, unavailable) = if unclean {
-        let longest = logs
-            .zip(builder.first_available())
-            .and_then(|(logs, first)| longest_reported(image, id, &logs.reports, first, context.defaults));
+    let (has_it, unavailable) = if unclean {
         (
             partition.leader.is_some(),
-            Election::Unclean { longest },
             ElectLeadersError::EligibleLeadersNotAvailable,
         )
     } else {
         (
             partition.has_preferred_leader(),
-            Election::Preferred,
             ElectLeadersError::PreferredLeaderNotAvailable,
         )
     };
@@ -143,7 +138,16 @@ fn elect(
     if let Some(broker) = logs.and_then(|logs| logs.awaited_broker_ids.first()) {
         return Err(ElectLeadersError::LogAwaited(*broker));
     }
-    let record = builder.election(election).build().ok_or(unavailable)?;
+    let choice = logs
+        .filter(|_| unclean)
+        .zip(builder.first_available())
+        .and_then(|(logs, first)| best_reported(image, id, &logs.reports, first, context.defaults));
+    let record = match choice {
+        Some(choice) => elect_chosen(builder, choice),
+        None if unclean => builder.election(Election::Unclean).build(),
+        None => builder.election(Election::Preferred).build(),
+    };
+    let record = record.ok_or(unavailable)?;
     let after = after(partition, Some(&record));
     let got_it = if unclean {
         after.leader.is_some()

@@ -8,7 +8,7 @@ use types::TopicName;
 
 use crate::control::ControlDefaults;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
-use crate::image::{ConfigMap, ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, TopicImage};
+use crate::image::{ConfigMap, ConfigResource, FormerMember, MIN_INSYNC_REPLICAS, MetadataImage, TopicImage};
 use crate::proto::MetadataRecord;
 
 /// The records that clear ELRs when the configuration of `resource` changes to `configs`. They must be written before
@@ -57,9 +57,10 @@ fn changes_of<'a>(
     min_isr: usize,
     defaults: &'a ControlDefaults,
 ) -> impl Iterator<Item = MetadataRecord> + 'a {
-    let tracked = topic
-        .partitions_with_ids()
-        .filter(|(_, partition)| !partition.elr.is_empty() || !partition.last_known_elr.is_empty());
+    let tracked = topic.partitions_with_ids().filter(|(_, partition)| {
+        let has_last_member = partition.former_members.iter().any(FormerMember::was_eligible_last);
+        !partition.elr.is_empty() || !partition.last_known_elr.is_empty() || has_last_member
+    });
     tracked.filter_map(move |(id, _)| {
         PartitionChangeBuilder::new(Liveness::of(image), id, defaults)?
             .min_isr(min_isr.max(1))

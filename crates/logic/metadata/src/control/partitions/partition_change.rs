@@ -2,7 +2,8 @@
 //!
 //! All decisions about partitions use this builder, so the following rules hold for all of them. The rules are those of
 //! Kafka's PartitionChangeBuilder with KIP-966:
-//! - META-1: the leader is a member of the ISR. It was elected from the ISR or the ELR, or the election was unclean.
+//! - META-1: the leader is a member of the ISR. It was elected from the ISR or the ELR, a comparison of logs has proven
+//!   it complete, or the election was unclean.
 //! - META-3: the ISR only becomes empty if an unclean shutdown removes its last member. Then the partition has no
 //!   leader. Kafka moves the last member to the ELR when it is fenced, while Klamm keeps it in the ISR. In both systems
 //!   that replica can be elected.
@@ -24,117 +25,17 @@
 
 use types::{BrokerId, TopicIdPartition};
 
+pub(crate) use super::eligibility::Liveness;
+use super::eligibility::{Fitness, Membership};
+use super::log_comparison::Choice;
 use crate::control::{ControlDefaults, is_waiting_for_reports};
-use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration, numbers};
-use crate::proto::{BrokerIds, MetadataRecord, PartitionChange};
+use crate::image::{FormerMember, LeaderRecovery, PartitionRegistration, numbers};
+use crate::levels::Level;
+use crate::proto::{BrokerIds, DeletedRecords, FormerLog, FormerMembers, MetadataRecord, PartitionChange};
 use crate::record::uuid_bytes;
 
-/// The brokers' states as they will be after the current request. They combine the current metadata with the request's
-/// own change to a broker.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Liveness<'a> {
-    image: &'a MetadataImage,
-    /// A broker that the request makes inactive, so that it can't be elected.
-    leaving: Option<BrokerId>,
-    /// A broker that the request makes active, so that it can be elected.
-    coming: Option<BrokerId>,
-    /// A broker whose replica of the partition the request takes offline.
-    offline: Option<BrokerId>,
-    /// A broker, and whether it is reachable after the request.
-    reachable: Option<(BrokerId, bool)>,
-    /// A broker, and whether the log directory of its replica is marked as full after the request.
-    full: Option<(BrokerId, bool)>,
-}
-
-impl<'a> Liveness<'a> {
-    pub(crate) fn of(image: &'a MetadataImage) -> Self {
-        Self {
-            image,
-            leaving: None,
-            coming: None,
-            offline: None,
-            reachable: None,
-            full: None,
-        }
-    }
-
-    pub(crate) fn without(image: &'a MetadataImage, leaving: BrokerId) -> Self {
-        Self {
-            leaving: Some(leaving),
-            ..Self::of(image)
-        }
-    }
-
-    pub(crate) fn with(image: &'a MetadataImage, coming: BrokerId) -> Self {
-        Self {
-            coming: Some(coming),
-            ..Self::of(image)
-        }
-    }
-
-    /// The state after the broker has become reachable or unreachable.
-    pub(crate) fn with_reachable(image: &'a MetadataImage, broker: BrokerId, reachable: bool) -> Self {
-        Self {
-            reachable: Some((broker, reachable)),
-            ..Self::of(image)
-        }
-    }
-
-    /// The state after the broker's replica has gone offline, because its log directory failed.
-    pub(crate) fn without_replica(image: &'a MetadataImage, broker: BrokerId) -> Self {
-        Self {
-            offline: Some(broker),
-            ..Self::of(image)
-        }
-    }
-
-    /// The state after the log directory of the broker's replica has become full, or has room again.
-    pub(crate) fn with_full_replica(image: &'a MetadataImage, broker: BrokerId, full: bool) -> Self {
-        Self {
-            full: Some((broker, full)),
-            ..Self::of(image)
-        }
-    }
-
-    fn may_be_elected(&self, partition: TopicIdPartition, id: BrokerId) -> bool {
-        Some(id) != self.leaving
-            && (Some(id) == self.coming || self.image.is_active(id))
-            && !self.is_offline(partition, id)
-    }
-
-    /// Whether the current leader may keep the leadership. A leader in controlled shutdown keeps it until another
-    /// replica can be elected.
-    fn may_stay(&self, partition: TopicIdPartition, id: BrokerId) -> bool {
-        Some(id) != self.leaving
-            && self.image.broker(id).is_some_and(|broker| !broker.fenced)
-            && !self.is_offline(partition, id)
-    }
-
-    pub(crate) fn is_reachable(&self, id: BrokerId) -> bool {
-        match self.reachable {
-            Some((broker, reachable)) if broker == id => reachable,
-            _ => self.image.is_reachable(id),
-        }
-    }
-
-    fn is_offline(&self, partition: TopicIdPartition, id: BrokerId) -> bool {
-        Some(id) == self.offline || self.image.is_replica_offline(partition, id)
-    }
-
-    fn is_full(&self, partition: TopicIdPartition, id: BrokerId) -> bool {
-        match self.full {
-            Some((broker, full)) if broker == id => full,
-            _ => self.image.is_replica_full(partition, id),
-        }
-    }
-
-    fn takes_writes(&self, partition: TopicIdPartition, id: BrokerId) -> bool {
-        self.is_reachable(id) && !self.is_full(partition, id)
-    }
-}
-
 /// The kind of election.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Election {
     /// Keeps the current leader if possible.
     Online,
@@ -142,21 +43,35 @@ pub(crate) enum Election {
     Preferred,
     /// Like `Online`, but elects any active replica if no member of the ISR or ELR can be elected. This can lose
     /// acknowledged records.
-    Unclean {
-        /// The active replica with the longest log, if that is known. It is preferred to the others.
-        longest: Option<BrokerId>,
-    },
-    /// Elects this replica, which has the longest log in the last known ELR. This can lose acknowledged records.
-    LastKnown(BrokerId),
+    Unclean,
+    /// Like `Online`, but elects the winner of a comparison of logs if no member of the ISR or ELR can be elected.
+    Compared(Choice),
 }
 
 enum Elected {
     /// The election changes nothing: the partition keeps its leader, or stays without one.
     Same,
     FromIsr(BrokerId),
-    FromElr(BrokerId),
+    /// The replica is in the ELR, or a comparison has proven that it has all committed records.
+    OutsideIsr(BrokerId),
     Uncleanly(BrokerId),
     NoLeader,
+}
+
+/// A replica that may have lost records.
+#[derive(Debug, Clone, Copy)]
+struct UncleanReplica {
+    broker: BrokerId,
+    log: FormerLog,
+}
+
+/// The state that a change leads to, beside the builder's own lists.
+struct Outcome {
+    leader: Option<BrokerId>,
+    elr: Vec<BrokerId>,
+    last_known_elr: Vec<BrokerId>,
+    former_members: Vec<FormerMember>,
+    recovering: bool,
 }
 
 /// Collects the requested changes of a partition, and builds the change record. The record includes the resulting
@@ -168,7 +83,8 @@ pub(crate) struct PartitionChangeBuilder<'a> {
     liveness: Liveness<'a>,
     min_isr: usize,
     election: Election,
-    unclean_shutdown: Option<BrokerId>,
+    unclean: Option<UncleanReplica>,
+    deleted: Option<DeletedRecords>,
     recovered: bool,
     refused: bool,
     isr: Vec<BrokerId>,
@@ -180,7 +96,7 @@ pub(crate) struct PartitionChangeBuilder<'a> {
 impl<'a> PartitionChangeBuilder<'a> {
     /// Starts with the current state of the partition; `None` if it doesn't exist.
     pub(crate) fn new(liveness: Liveness<'a>, id: TopicIdPartition, defaults: &ControlDefaults) -> Option<Self> {
-        let image = liveness.image;
+        let image = liveness.image();
         let topic = image.topic_by_id(id.topic_id)?;
         let partition = topic.partition(id.partition)?;
         let unclean = image.unclean_leader_election(&topic.name, defaults.unclean_leader_election_enable);
@@ -189,12 +105,9 @@ impl<'a> PartitionChangeBuilder<'a> {
             partition,
             liveness,
             min_isr: image.min_insync_replicas(&topic.name, defaults.min_insync_replicas),
-            election: if unclean {
-                Election::Unclean { longest: None }
-            } else {
-                Election::Online
-            },
-            unclean_shutdown: None,
+            election: if unclean { Election::Unclean } else { Election::Online },
+            unclean: None,
+            deleted: None,
             recovered: false,
             refused: false,
             isr: partition.isr.clone(),
@@ -228,10 +141,20 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// Removes a replica from the ISR and the ELR, because it may have lost the end of its log.
-    pub(crate) fn without_unclean(mut self, id: BrokerId) -> Self {
-        self.isr.retain(|member| *member != id);
-        self.unclean_shutdown = Some(id);
+    /// Removes a replica from the ISR and the ELR, because it may have lost the end of its log. `log` is the most that may
+    /// still be assumed of it.
+    pub(crate) fn without_unclean(mut self, broker: BrokerId, log: FormerLog) -> Self {
+        self.isr.retain(|member| *member != broker);
+        self.unclean = Some(UncleanReplica { broker, log });
+        self
+    }
+
+    /// Stores that the records below this offset are deleted, unless the partition has that already.
+    pub(crate) fn deleted_below(mut self, below: i64) -> Self {
+        let leader_epoch = self.partition.leader_epoch.0;
+        let is_new = |old: DeletedRecords| old.below < below || old.leader_epoch < leader_epoch;
+        let is_new = below > 0 && self.partition.deleted.is_none_or(is_new);
+        self.deleted = is_new.then_some(DeletedRecords { below, leader_epoch });
         self
     }
 
@@ -272,7 +195,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         let leader = match elected {
             Elected::Same => self.partition.leader,
             Elected::FromIsr(leader) => Some(leader),
-            Elected::FromElr(leader) => {
+            Elected::OutsideIsr(leader) => {
                 self.isr = vec![leader];
                 (elr, last_known_elr) = self.eligible_after();
                 Some(leader)
@@ -286,16 +209,27 @@ impl<'a> PartitionChangeBuilder<'a> {
             }
             Elected::NoLeader => None,
         };
-        self.record(leader, elr, last_known_elr, recovering)
+        let mut former_members = self.former_members_after(&elr);
+        if matches!(elected, Elected::Uncleanly(_)) {
+            self.keep_compared(&mut former_members);
+        }
+        self.record(Outcome {
+            leader,
+            elr,
+            last_known_elr,
+            former_members,
+            recovering,
+        })
     }
 
-    fn record(
-        self,
-        leader: Option<BrokerId>,
-        elr: Vec<BrokerId>,
-        last_known_elr: Vec<BrokerId>,
-        recovering: bool,
-    ) -> Option<MetadataRecord> {
+    fn record(self, outcome: Outcome) -> Option<MetadataRecord> {
+        let Outcome {
+            leader,
+            elr,
+            last_known_elr,
+            former_members,
+            recovering,
+        } = outcome;
         let now = self.partition;
         // Removing a replica raises the leader epoch, so that the removed replica can't keep fetching with the current
         // leader epoch. While the logs are compared, the epoch must show whether there was a leader (`eligible_last`).
@@ -320,12 +254,18 @@ impl<'a> PartitionChangeBuilder<'a> {
             removing: changed(&now.removing, &self.removing),
             recovering: (recovering != recovering_now).then_some(recovering),
             mirrored: None,
+            former_members: (former_members != now.former_members).then(|| FormerMembers {
+                members: former_members.iter().map(|it| it.to_record()).collect(),
+            }),
+            deleted: self.deleted,
         };
         let changes_something = self.refused
             || change.replicas.is_some()
             || change.isr.is_some()
             || change.elr.is_some()
             || change.last_known_elr.is_some()
+            || change.former_members.is_some()
+            || change.deleted.is_some()
             || change.leader.is_some()
             || change.adding.is_some()
             || change.removing.is_some()
@@ -349,24 +289,62 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.adding.clear();
         self.removing.clear();
         // The balancer also levels leaders, so its move includes the election.
-        let has_leader = self.isr.iter().any(|id| self.liveness.may_be_elected(self.id, *id));
-        if has_leader && self.liveness.image.running_move(self.id).is_some() {
+        let has_leader = self.isr.iter().any(|id| self.fitness(*id).is_active());
+        if has_leader && self.liveness.image().running_move(self.id).is_some() {
             self.election = Election::Preferred;
         }
     }
 
-    /// The ELR and last known ELR that follow from the new ISR (KIP-966).
-    fn eligible_after(&self) -> (Vec<BrokerId>, Vec<BrokerId>) {
+    /// Whether the new ISR is large enough for the high watermark to advance.
+    fn may_commit(&self) -> bool {
         // As on the leader, the replicas that are being added don't raise the effective min ISR.
         let settled = self.replicas.len().saturating_sub(self.adding.len()).max(1);
-        if self.isr.len() >= self.min_isr.min(settled) {
+        self.isr.len() >= self.min_isr.min(settled)
+    }
+
+    /// The replicas outside the new ISR and `elr` that were once in them, the latest first.
+    fn former_members_after(&self, elr: &[BrokerId]) -> Vec<FormerMember> {
+        if self.liveness.image().level() < Level::ELECTIONS {
+            return Vec::new();
+        }
+        let now = self.partition;
+        let leaving = now.isr.iter().chain(&now.elr).map(|broker| FormerMember {
+            broker: *broker,
+            leader_epoch: now.leader_epoch,
+            log: FormerLog::Synced,
+        });
+        let is_out = |id: &BrokerId| self.replicas.contains(id) && !self.isr.contains(id) && !elr.contains(id);
+        let weakened = |member: FormerMember| {
+            let log = match self.unclean {
+                _ if self.may_commit() => FormerLog::Outdated,
+                Some(unclean) if unclean.broker == member.broker => member.log.min(unclean.log),
+                Some(_) | None => member.log,
+            };
+            FormerMember { log, ..member }
+        };
+        let all = leaving.chain(now.former_members.iter().copied());
+        all.filter(|member| is_out(&member.broker)).map(weakened).collect()
+    }
+
+    /// After an unclean election, the old claims hold only for the logs that the new leader's was compared with. The others
+    /// may have records that are given up now.
+    fn keep_compared(&self, former_members: &mut Vec<FormerMember>) {
+        former_members.retain_mut(|member| {
+            member.log = member.log.min(FormerLog::Unsynced);
+            matches!(&self.election, Election::Compared(choice) if choice.compared.contains(&member.broker))
+        });
+    }
+
+    /// The ELR and last known ELR that follow from the new ISR (KIP-966).
+    fn eligible_after(&self) -> (Vec<BrokerId>, Vec<BrokerId>) {
+        if self.may_commit() {
             return (Vec::new(), Vec::new());
         }
         let mut elr = Vec::new();
         let mut last_known_elr = Vec::new();
         let eligible = self.partition.elr.iter().chain(&self.partition.isr);
         for id in eligible.filter(|id| !self.isr.contains(id) && self.replicas.contains(id)) {
-            let list = if self.unclean_shutdown == Some(*id) {
+            let list = if self.unclean.is_some_and(|unclean| unclean.broker == *id) {
                 &mut last_known_elr
             } else {
                 &mut elr
@@ -391,78 +369,41 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     fn elect(&self, elr: &[BrokerId]) -> Elected {
-        if let Election::LastKnown(leader) = self.election {
-            return Elected::Uncleanly(leader);
-        }
-        let reachable = |id: BrokerId| self.liveness.is_reachable(id);
-        let takes_writes = |id: BrokerId| self.liveness.takes_writes(self.id, id);
-        let stays = self
-            .partition
-            .leader
-            .filter(|leader| self.isr.contains(leader) && self.liveness.may_stay(self.id, *leader));
-        // A reachable leader in controlled shutdown still serves clients, so it is preferred to an unreachable
-        // successor.
-        let clean = self
-            .elect_in_sync(|id| takes_writes(id) && self.liveness.image.accepts_leaders(id))
-            .or_else(|| self.elect_in_sync(takes_writes))
-            .or_else(|| self.elect_clean(elr, reachable))
-            .or_else(|| stays.filter(|leader| reachable(*leader)).map(|_| Elected::Same))
-            .or_else(|| self.elect_clean(elr, |_| true))
-            .or_else(|| stays.map(|_| Elected::Same));
-        if let Some(elected) = clean {
-            return elected;
-        }
-        let alive = |id: &BrokerId| self.liveness.may_be_elected(self.id, *id);
-        if let Election::Unclean { longest } = self.election
-            && let Some(leader) = longest.filter(alive).or_else(|| self.first_available())
-        {
-            return Elected::Uncleanly(leader);
-        }
-        if self.partition.leader.is_none() {
-            Elected::Same
-        } else {
-            Elected::NoLeader
+        let present = self.partition.leader;
+        let candidate = |(position, &id): (usize, &BrokerId)| {
+            let membership = match (self.isr.contains(&id), present == Some(id)) {
+                (true, true) => Membership::Leader,
+                (true, false) => Membership::Isr,
+                (false, _) if elr.contains(&id) => Membership::Elr,
+                (false, _) => return None,
+            };
+            let is_preferred = self.election == Election::Preferred && position == 0;
+            let eligibility = self.fitness(id).eligibility(membership)?;
+            Some(((eligibility, !is_preferred, membership != Membership::Leader), id))
+        };
+        let candidates = self.replicas.iter().enumerate().filter_map(candidate);
+        // Among equals, the first replica of the assignment wins.
+        let best = candidates.min_by_key(|(key, _)| *key).map(|(_, id)| id);
+        match (best, &self.election) {
+            (Some(leader), _) if !self.isr.contains(&leader) => Elected::OutsideIsr(leader),
+            (Some(leader), _) if present == Some(leader) => Elected::Same,
+            (Some(leader), _) => Elected::FromIsr(leader),
+            (None, Election::Compared(choice)) if choice.is_proven => Elected::OutsideIsr(choice.leader),
+            (None, Election::Compared(choice)) => Elected::Uncleanly(choice.leader),
+            (None, Election::Unclean) if let Some(leader) = self.first_available() => Elected::Uncleanly(leader),
+            (None, _) if present.is_none() => Elected::Same,
+            (None, _) => Elected::NoLeader,
         }
     }
 
     /// The replica that an unclean election chooses if it knows nothing about the logs.
     pub(crate) fn first_available(&self) -> Option<BrokerId> {
-        self.with_room_first()
-            .find(|id| self.liveness.may_be_elected(self.id, *id))
+        let active = self.replicas.iter().copied().filter(|id| self.fitness(*id).is_active());
+        active.min_by_key(|id| !self.fitness(*id).has_room)
     }
 
-    /// Elects a leader from the ISR, or else from the ELR, among the brokers that `eligible` accepts.
-    fn elect_clean(&self, elr: &[BrokerId], eligible: impl Fn(BrokerId) -> bool) -> Option<Elected> {
-        self.elect_in_sync(&eligible).or_else(|| {
-            let alive = |id: &BrokerId| eligible(*id) && self.liveness.may_be_elected(self.id, *id);
-            let leader = self.with_room_first().find(|id| elr.contains(id) && alive(id));
-            leader.map(Elected::FromElr)
-        })
-    }
-
-    fn elect_in_sync(&self, eligible: impl Fn(BrokerId) -> bool) -> Option<Elected> {
-        let alive = |id: &BrokerId| eligible(*id) && self.liveness.may_be_elected(self.id, *id);
-        let in_sync = |id: &BrokerId| self.isr.contains(id) && alive(id);
-        let preferred = self.replicas.first().copied().filter(in_sync);
-        let present = self.partition.leader;
-        let leader = match (self.election, preferred) {
-            (Election::Preferred, Some(preferred)) => Some(preferred),
-            _ => present
-                .filter(in_sync)
-                .or_else(|| self.replicas.iter().copied().find(in_sync)),
-        }?;
-        Some(if present == Some(leader) {
-            Elected::Same
-        } else {
-            Elected::FromIsr(leader)
-        })
-    }
-
-    /// The replicas in assignment order, except that those in full log directories come last.
-    fn with_room_first(&self) -> impl Iterator<Item = BrokerId> {
-        let is_full = |id: &BrokerId| self.liveness.is_full(self.id, *id);
-        let (full, with_room): (Vec<_>, Vec<_>) = self.replicas.iter().copied().partition(is_full);
-        with_room.into_iter().chain(full)
+    fn fitness(&self, id: BrokerId) -> Fitness {
+        self.liveness.fitness(self.id, id)
     }
 }
 

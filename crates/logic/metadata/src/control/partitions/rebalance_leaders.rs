@@ -7,7 +7,7 @@ use types::TopicIdPartition;
 
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, Decision, after};
-use crate::image::MetadataImage;
+use crate::image::{MetadataImage, PartitionRegistration};
 use crate::proto::{MetadataRecord, RebalanceLeadersRequest, RebalanceLeadersResponse};
 
 /// Changes at most `max_moves` leaders. If the response reports fewer changes than that, no election is left to do.
@@ -27,12 +27,7 @@ pub fn rebalance_leaders(
     let partitions = image.topics_by_id().flat_map(|topic| topic.partitions_with_ids());
     let misplaced = partitions
         .filter(|(_, partition)| !partition.has_preferred_leader())
-        .filter_map(|(id, partition)| {
-            let preferred = partition
-                .preferred_leader()
-                .filter(|preferred| image.is_active(*preferred))?;
-            elect_preferred(image, id, preferred, context)
-        });
+        .filter_map(|(id, partition)| elect_preferred(image, id, partition, context));
     let records: Vec<_> = leaderless.chain(misplaced).take(max_moves).collect();
     let moved = u32::try_from(records.len()).unwrap_or(u32::MAX);
     Decision {
@@ -44,14 +39,13 @@ pub fn rebalance_leaders(
 fn elect_preferred(
     image: &MetadataImage,
     id: TopicIdPartition,
-    preferred: types::BrokerId,
+    partition: &PartitionRegistration,
     context: &ControlContext<'_>,
 ) -> Option<MetadataRecord> {
-    let partition = image.partition(id)?;
-    let misplaced = partition.leader.is_some_and(|leader| leader != preferred)
-        && partition.isr.contains(&preferred)
-        // A preferred replica with a full log directory isn't elected, so another ISR member leads (META-11).
-        && !image.is_replica_full(id, preferred);
+    let preferred = partition.preferred_leader().filter(|id| partition.isr.contains(id))?;
+    let fitness = Liveness::of(image).fitness(id, preferred);
+    // A preferred replica with a full log directory isn't elected, so another ISR member leads (META-11).
+    let misplaced = partition.leader.is_some() && fitness.is_active() && fitness.has_room;
     if !misplaced {
         return None;
     }

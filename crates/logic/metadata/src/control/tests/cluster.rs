@@ -403,6 +403,7 @@ impl Cluster {
             broker_epoch: self.epoch(*broker),
             last_epoch: *last_epoch,
             log_end_offset: *log_end_offset,
+            details: None,
         };
         vec![proto::LastKnownItem {
             partition: Some(id.into()),

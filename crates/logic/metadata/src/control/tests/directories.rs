@@ -109,3 +109,11 @@ fn the_other_directories_stay_registered() {
     let answer = cluster.request(Request::DirectoriesOffline(stale));
     assert_eq!(code(answer.error_code), ErrorCode::StaleBrokerEpoch);
 }
+
+#[test]
+fn a_leader_that_stops_does_not_wait_for_a_replica_in_a_failed_directory() {
+    let mut cluster = Cluster::with_brokers(2, 1);
+    let id = cluster.topic("t", &[1, 2]);
+    assert_eq!(fail_directory(&mut cluster, 2, 7, &[id]), 0);
+    assert!(cluster.shut_down(1).ready_to_stop);
+}

@@ -4,7 +4,15 @@ use types::ErrorCode;
 
 use super::cluster::Cluster;
 use crate::image::LeaderRecovery;
+use crate::levels::Level;
 use crate::proto::ConfigResourceType;
+
+/// `comparisons` has the elections of later levels.
+fn three_brokers_of_level_5() -> Cluster {
+    let mut cluster = Cluster::at(Level::JOURNAL, 2);
+    (1..=3).for_each(|broker| cluster.start(broker, false));
+    cluster
+}
 
 #[test]
 fn the_last_member_stays_in_the_isr_and_leads_again() {
@@ -77,7 +85,7 @@ fn an_operator_can_start_an_unclean_election_which_is_marked() {
 }
 
 #[test]
-fn an_unclean_election_prefers_the_longest_log_that_is_available() {
+fn below_level_6_an_unclean_election_prefers_the_longest_log_that_is_available() {
     // Broker 1 is gone, broker 2 was eligible, and broker 3 comes first in the assignment.
     for (reports, leader) in [
         (&[(2, 0, 50), (3, 0, 44)][..], 2),
@@ -92,7 +100,7 @@ fn an_unclean_election_prefers_the_longest_log_that_is_available() {
         (&[(3, 0, 44)], 3),
         (&[], 3),
     ] {
-        let mut cluster = Cluster::with_brokers(3, 2);
+        let mut cluster = three_brokers_of_level_5();
         let id = cluster.topic("t", &[3, 2, 1]);
         for broker in [3, 2, 1] {
             cluster.fence(broker);
@@ -137,8 +145,8 @@ fn a_topic_that_allows_unclean_elections_gets_a_leader_automatically() {
 }
 
 #[test]
-fn the_longest_log_leads_once_all_replicas_have_reported() {
-    let mut cluster = Cluster::with_brokers(3, 2);
+fn below_level_6_the_longest_log_leads_once_all_replicas_have_reported() {
+    let mut cluster = three_brokers_of_level_5();
     let id = cluster.topic("t", &[1, 2, 3]);
     cluster.fence(3);
     cluster.fence(2);
@@ -169,7 +177,7 @@ fn the_longest_log_leads_once_all_replicas_have_reported() {
 }
 
 #[test]
-fn an_expired_log_leads_only_if_it_was_eligible_last_and_ends_later() {
+fn below_level_6_an_expired_log_leads_only_if_it_was_eligible_last_and_ends_later() {
     // Broker 1 was eligible last. The epoch -1 stands for a log without records.
     for (reports, leader) in [
         ([(1, -1, 68), (2, -1, 68), (3, 0, 44)], 1),
@@ -181,7 +189,7 @@ fn an_expired_log_leads_only_if_it_was_eligible_last_and_ends_later() {
         ([(1, -1, 0), (2, 1, 40), (3, -1, 68)], 2),
         ([(1, -1, 0), (2, -1, 0), (3, 0, 44)], 3),
     ] {
-        let mut cluster = Cluster::with_brokers(3, 2);
+        let mut cluster = three_brokers_of_level_5();
         let id = cluster.topic("t", &[3, 2, 1]);
         for broker in [3, 2, 1] {
             cluster.fence(broker);

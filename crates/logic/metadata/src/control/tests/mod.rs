@@ -6,6 +6,7 @@ mod balancer_cluster;
 mod big;
 mod brokers;
 mod cluster;
+mod comparisons;
 mod configs;
 mod coordinator_topics;
 mod damaged_replicas;

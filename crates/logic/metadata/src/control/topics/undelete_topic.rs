@@ -221,6 +221,7 @@ fn successor_of(
         adding: moving(&before.adding),
         removing: moving(&before.removing),
         undelete_epoch: leader_epoch,
+        deleted: before.deleted,
         stop_epoch: if before.mirrored {
             leader_epoch
         } else {

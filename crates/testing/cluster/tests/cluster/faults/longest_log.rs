@@ -88,6 +88,10 @@ fn no_offset_is_used_again_if_the_records_have_expired_and_the_leader_lost_its_d
     start_all_but_the_leader(&mut cluster);
     // The leader registers last, so that its new disk is the first candidate.
     cluster.restart(LEADER).unwrap();
+    cluster.wait_for_brokers(4, 60).unwrap();
+    // The missing disk may have records that the follower has lost, so the operator must give it up.
+    assert_eq!(cluster.partitions("t").unwrap()[0].leader, -1);
+    run(&cluster, "cluster elect --type unclean t/0");
     cluster.wait_for_isr("t", 3, 60).unwrap();
     run(&cluster, "produce t four");
     assert_eq!(offsets(&cluster), [3]);

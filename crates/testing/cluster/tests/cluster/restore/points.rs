@@ -53,6 +53,10 @@ fn after_a_blank_broker_no_point_is_complete_until_the_operator_accepts_the_loss
             site.0.node(broker).unwrap().wipe().unwrap();
         }
         site.0.restart(broker).unwrap();
+        if is_blank {
+            site.0.wait_for_brokers(1, 60).unwrap();
+            site.run("cluster elect --all --type unclean");
+        }
         site.comes_to_say("cluster describe", "have lost records");
     }
     site.spawn("bucket point").end(1, "accept-loss");
