@@ -87,7 +87,7 @@ test_deb() {
   dpkg --no-triggers --install "$deb" >/dev/null
   grep -qx '# changed' /etc/klamm/server.properties
   dpkg --no-triggers --purge klamm >/dev/null
-  [[ ! -e /usr/bin/klamm && ! -e /etc/klamm && -d /var/lib/klamm/orders-0 ]]
+  [[ ! -e /usr/bin/klamm && ! -e /etc/klamm && ! -e /var/lib/klamm-node && -d /var/lib/klamm/orders-0 ]]
 }
 
 # The binary of the archive stands for the image.

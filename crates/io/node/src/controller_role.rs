@@ -15,6 +15,7 @@ use storage::FileSystem;
 
 use crate::addresses::{controller_listeners, voters};
 use crate::clock::{ClusterClock, WithClocks};
+use crate::cluster_mark;
 use crate::directories::{self, METADATA_LOG, NamedCluster};
 use crate::environment::NodeEnvironment;
 use crate::error::NodeError;
@@ -54,6 +55,7 @@ pub(crate) async fn start<P: Ports>(
     } else {
         quorum_config.registered_in = named.registered;
     }
+    quorum_config.mark_refusal = cluster_mark::refusal(config, environment.file_system.as_ref());
     quorum_config.accepts_loss = config.accepts_metadata_loss;
     quorum_config.restore_source = restore_source(config, environment);
     quorum_config.formatted_for = named.formatted;
@@ -75,6 +77,7 @@ pub(crate) async fn start<P: Ports>(
     if !config.roles.broker || !config.log_dirs.contains(&config.metadata_log_dir) {
         write_cluster_id(config, files, &quorum);
     }
+    cluster_mark::write_when_known(config, files, &quorum);
     let stored = Arc::clone(&quorum.images().borrow().image);
     environment.security.start_with_stored_metadata(config, &stored);
     let controller_config = controller_config(config, environment);

@@ -9,6 +9,7 @@
 mod addresses;
 mod broker_role;
 mod clock;
+mod cluster_mark;
 mod controller_role;
 mod directories;
 mod directory_refusal;

@@ -102,6 +102,7 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.bucket.seal.key",
     "klamm.bucket.secret.key",
     "klamm.bucket.url",
+    "klamm.cluster.mark.file",
     "klamm.cluster.secret",
     "klamm.cluster.secret.required",
     "klamm.console.client.listener",

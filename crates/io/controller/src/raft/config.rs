@@ -85,6 +85,9 @@ pub struct QuorumConfig {
     /// The cluster that the node's log directories belong to. If it is set, the node neither joins another cluster nor
     /// creates a new one.
     pub registered_in: Option<ClusterId>,
+    /// Set if the node's mark file shows that it has been in a cluster. The node then takes no part in creating a
+    /// cluster, and gives this reason. It still joins an existing one.
+    pub mark_refusal: Option<String>,
     /// The cluster id that `kafka-storage.sh format` wrote into the node's directories, if no broker has used them yet.
     /// A node with an empty metadata log creates the cluster with this id, and never joins a cluster with another id.
     pub formatted_for: Option<ClusterId>,
@@ -154,6 +157,7 @@ impl QuorumConfig {
             directory,
             cluster_id: None,
             registered_in: None,
+            mark_refusal: None,
             formatted_for: None,
             voters: Vec::new(),
             wants_vote: true,

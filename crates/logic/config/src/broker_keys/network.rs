@@ -50,6 +50,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Java classes of the older metrics reporters. Not loaded here.";
     "klamm.accept.metadata.loss": Boolean = "false", Any; ReadOnly Acts;
         "Whether the node starts although the controllers have lost metadata that it has seen. It then sets all its logs aside for a rescue. A controller on a copied directory then does not wait for all voters. Set it for one start only. Kafka doesn't have this setting.";
+    "klamm.cluster.mark.file": String = null, Any; ReadOnly Acts;
+        "A file outside the data volumes, in which a controller notes its cluster id. While the file exists, the controller creates no new cluster, because its disks may only be unmounted. It still joins its cluster with empty disks. Kafka doesn't have this setting.";
     "klamm.console.client.listener": String = null, Any; ReadOnly Acts;
         "The name of the listener on which the console connects to the brokers. By default the first one with SASL, if there is one. Kafka doesn't have this setting.";
     "klamm.console.hosts": List = "", List; ReadOnly Acts;

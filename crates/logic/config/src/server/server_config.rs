@@ -175,6 +175,8 @@ pub struct ServerConfig {
     /// `klamm.empty.log.dirs.enable`: whether a log directory without `meta.properties` may be used. If this is false,
     /// the node refuses to start with such a directory, because its disk may not be mounted.
     pub empty_log_dirs_enable: bool,
+    /// `klamm.cluster.mark.file`: the file outside the data volumes in which a controller notes its cluster id.
+    pub cluster_mark_file: Option<PathBuf>,
     /// `klamm.accept.metadata.loss`: whether the node starts although the controllers lack metadata that it has seen.
     pub accepts_metadata_loss: bool,
     /// Whether worker threads are suspended while the load is low.
@@ -293,6 +295,7 @@ impl ServerConfig {
             sessions: read_sessions(reader),
             log_dirs,
             metadata_log_dir,
+            cluster_mark_file: reader.given("klamm.cluster.mark.file").map(PathBuf::from),
             accepts_metadata_loss: reader.boolean("klamm.accept.metadata.loss"),
             empty_log_dirs_enable: reader.boolean("klamm.empty.log.dirs.enable"),
             suspend_idle_threads: reader.boolean("klamm.suspend.idle.threads.enable"),

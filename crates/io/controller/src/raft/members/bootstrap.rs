@@ -4,7 +4,7 @@
 //! belongs to a cluster, the node joins that cluster. The node creates a cluster only if all listed voters answered,
 //! all are blank, and it has the lowest id. The new cluster's voters are exactly the (node id, directory id) pairs that
 //! answered. If some listed voters don't answer, the node logs their addresses and waits, because one of them might
-//! belong to a cluster.
+//! belong to a cluster. It also waits while a listed voter has a mark file, because that voter's disk may be unmounted.
 //!
 //! A member without contact to a leader also asks the listed voters. It may have been removed without knowing it, or
 //! the other members may have an outdated address for it.
@@ -54,6 +54,8 @@ pub(crate) enum Answer {
     /// The address is this node's own.
     ThisNode,
     Blank(Member),
+    /// A blank node whose mark file shows that it has been in a cluster.
+    Marked(Member),
     Cluster(ClusterMember),
     Silent(String),
 }
@@ -279,6 +281,9 @@ impl Node {
         if address.node_id.is_some_and(|listed| listed != member.node_id) {
             return Err(format!("is node {}, listed as {address}", member.node_id));
         }
+        if response.blank && response.marked {
+            return Ok(Answer::Marked(member));
+        }
         if response.blank {
             return Ok(Answer::Blank(member));
         }
@@ -374,7 +379,7 @@ impl Node {
     /// Creates the cluster if no configured voter has metadata and this node has the lowest id.
     async fn found(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         let mut founders = BTreeMap::from([(self.raft_id(), self.wire.member.clone())]);
-        let mut missing = Vec::new();
+        let (mut missing, mut marked) = (Vec::new(), Vec::new());
         let mut listed_myself = listed.is_empty();
         for address in listed {
             match answers.get(address) {
@@ -382,9 +387,21 @@ impl Node {
                 Some(Answer::Blank(member)) => {
                     founders.insert(member.raft_id(), member.clone());
                 }
+                Some(Answer::Marked(_)) => marked.push(address.to_string()),
                 Some(Answer::Silent(why)) => missing.push(format!("{address} ({why})")),
                 Some(Answer::Cluster(_)) => missing.push(address.to_string()),
             }
+        }
+        let is_alone = listed_myself && founders.len() == 1 && missing.is_empty() && marked.is_empty();
+        // If the log directories hold data, deleting the mark isn't enough. The refusal below has the remedy for that.
+        if let (Some(refusal), None) = (&self.config.mark_refusal, &self.config.registered_in) {
+            if is_alone {
+                self.report_fatal(refusal.clone());
+            }
+            if missing.is_empty() {
+                return Err(refusal.clone());
+            }
+            return Err(format!("waiting for {}; {refusal}", missing.join(", ")));
         }
         if !missing.is_empty() {
             return Err(format!(
@@ -406,10 +423,17 @@ impl Node {
                 self.node_id()
             );
             // With several voters, the operator may still start one with its metadata.
-            if founders.len() == 1 {
+            if is_alone {
                 self.report_fatal(reason.clone());
             }
             return Err(reason);
+        }
+        if !marked.is_empty() {
+            return Err(format!(
+                "no cluster yet: the metadata of an earlier cluster is missing on {}. Mount the disks there, or see \
+                 the logs there for how to accept the loss (klamm.cluster.mark.file)",
+                marked.join(", ")
+            ));
         }
         let nodes: BTreeSet<_> = founders.values().map(|member| member.node_id).collect();
         if nodes.len() != founders.len() {
@@ -451,7 +475,7 @@ fn describe_missing(answers: &Answers) -> String {
         .iter()
         .filter_map(|(address, answer)| match answer {
             Answer::Silent(why) => Some(format!("{address} ({why})")),
-            Answer::Blank(_) => Some(format!("{address} (has no metadata)")),
+            Answer::Blank(_) | Answer::Marked(_) => Some(format!("{address} (has no metadata)")),
             Answer::ThisNode | Answer::Cluster(_) => None,
         })
         .collect();

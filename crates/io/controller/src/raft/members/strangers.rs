@@ -29,7 +29,7 @@ impl Node {
                         None => ours += 1,
                     }
                 }
-                Some(Answer::Blank(_) | Answer::Silent(_)) => {}
+                Some(Answer::Blank(_) | Answer::Marked(_) | Answer::Silent(_)) => {}
             }
         }
         if let Some(stranger) = strangers.first() {

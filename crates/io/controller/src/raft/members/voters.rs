@@ -138,7 +138,7 @@ impl Node {
                 }
                 found.member
             }
-            Answer::Blank(found) => found,
+            Answer::Blank(found) | Answer::Marked(found) => found,
             Answer::ThisNode if member.raft_id() == self.raft_id() => return Ok(self.wire.member.clone()),
             Answer::ThisNode => return Err(unreachable(format!("{member} is the address of the active controller"))),
             Answer::Silent(why) => return Err(unreachable(format!("{address} doesn't answer: {why}"))),
@@ -158,7 +158,7 @@ impl Node {
     pub(crate) async fn another_answers(&self, known: &Member, renamed: &Member) -> bool {
         let answered = match self.identify_at(&self.wire.advertised(known)).await {
             Answer::Cluster(found) => found.member,
-            Answer::Blank(found) => found,
+            Answer::Blank(found) | Answer::Marked(found) => found,
             Answer::ThisNode | Answer::Silent(_) => return false,
         };
         answered.raft_id() == known.raft_id() && answered != *renamed

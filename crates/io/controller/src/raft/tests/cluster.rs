@@ -48,6 +48,25 @@ async fn no_cluster_is_founded_while_a_listed_voter_cannot_be_asked() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn one_marked_voter_keeps_blank_nodes_from_founding_a_cluster() {
+    for marked in 1..=3 {
+        let mut cluster = Cluster::new(3);
+        for node in 1..=3 {
+            cluster.change = |_| {};
+            if node == marked {
+                cluster.change = |config| config.mark_refusal = Some("marked".to_owned());
+            }
+            cluster.start(node).await.unwrap();
+        }
+        for quorum in cluster.running() {
+            let mut cluster_id = quorum.cluster_id();
+            let founded = tokio::time::timeout(Duration::from_secs(30), cluster_id.wait_for(Option::is_some)).await;
+            assert!(founded.is_err(), "node {marked} is marked");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_go_on_after_the_leader_is_killed_and_at_once() {
     let mut cluster = Cluster::started(3).await;
     let offset = cluster.write("a").await;

@@ -16,3 +16,4 @@ mod queue_leaders;
 mod queues;
 mod share_groups;
 mod shutdown;
+mod unmounted;
