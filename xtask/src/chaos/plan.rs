@@ -1,8 +1,12 @@
 //! Plans the `klamm verify` runs of a chaos campaign. Kinds of faults that this machine doesn't support are left out.
 
 /// A power cut of all nodes loses unsynced data on every replica. A run with this fault therefore needs
-/// `flush.messages=1`, and contains no other kind of fault.
+/// `flush.messages=1`. It stays apart from the other runs, which test the default.
 const POWER_ALL: &str = "power-all";
+/// The faults that let replicas fall behind, and lose no data.
+const LAGGING: [&str; 4] = ["kill", "pause", "stop", "partition"];
+/// The name of the long campaign's run in which the power of all nodes fails during those faults.
+const OVERLAPPING_POWER: &str = "overlapping-power";
 /// The name of the short campaign's run that combines most kinds of faults. Its nodes use TLS, SCRAM and ACLs.
 const EACH: &str = "each";
 /// The name of the long campaign's run whose nodes use TLS, SCRAM and ACLs.
@@ -69,7 +73,7 @@ pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
     };
     let together: Vec<&str> = can.iter().filter(apart).map(String::as_str).collect();
     let once = u32::try_from(together.len()).unwrap_or(u32::MAX);
-    let processes: Vec<&str> = ["kill", "pause", "stop", "partition"]
+    let processes: Vec<&str> = LAGGING
         .into_iter()
         .filter(|kind| can.iter().any(|own| own == kind))
         .collect();
@@ -98,12 +102,19 @@ pub(super) fn full(can: &[String]) -> Vec<PlannedRun> {
     };
     let each = all.iter().map(|kind| (*kind, vec![*kind], times(kind), false));
     let together: Vec<&str> = all.iter().copied().filter(|kind| *kind != POWER_ALL).collect();
+    let with_power = all.iter().copied().filter(|kind| LAGGING.contains(kind));
     let mixed = [
         ("overlapping", together.clone(), 3 * FULL, true),
         (SECURED, together, 3 * FULL, false),
         (QUEUE, vec!["kill"], QUEUE_KILLS, false),
         (MIRROR, vec!["kill"], MIRROR_KILLS, false),
         (ORDERED, vec!["kill"], ORDERED_KILLS, false),
+        (
+            OVERLAPPING_POWER,
+            with_power.chain([POWER_ALL]).collect(),
+            6 * FULL,
+            true,
+        ),
     ];
     numbered(each.chain(mixed), can)
 }
@@ -115,7 +126,8 @@ fn numbered<'a>(runs: impl IntoIterator<Item = (&'a str, Vec<&'a str>, u32, bool
         .filter(|(_, (_, kinds, _, _))| possible(kinds))
         .map(|(seed, (name, kinds, faults, overlap))| PlannedRun {
             name: name.to_owned(),
-            administer: name == ADMINISTERED || kinds.iter().any(|kind| DAMAGE.contains(kind)),
+            administer: [ADMINISTERED, OVERLAPPING_POWER].contains(&name)
+                || kinds.iter().any(|kind| DAMAGE.contains(kind)),
             kinds: kinds.into_iter().map(str::to_owned).collect(),
             faults,
             overlap,
@@ -201,10 +213,15 @@ mod tests {
     }
 
     #[test]
-    fn power_cuts_of_all_nodes_are_never_mixed_with_others() {
+    fn power_cuts_of_all_nodes_overlap_other_faults_in_a_run_of_their_own() {
+        assert!(
+            full(&kinds())
+                .iter()
+                .any(|it| it.name == OVERLAPPING_POWER && it.overlap)
+        );
         for run in short(&kinds()).into_iter().chain(full(&kinds())) {
             let has = run.kinds.iter().any(|kind| kind == POWER_ALL);
-            assert!(!has || run.kinds.len() == 1, "{run:?}");
+            assert!(!has || run.kinds.len() == 1 || run.name == OVERLAPPING_POWER, "{run:?}");
         }
     }
 }

@@ -9,7 +9,7 @@ use history::Property;
 
 use crate::probe::Violation;
 
-/// The acknowledged records of a partition, and how far DeleteRecords may have removed them.
+/// The acknowledged records of a partition, and how far DeleteRecords has removed them.
 #[derive(Debug, Default)]
 pub(super) struct ExpectedLog {
     /// The serial numbers, by offset.

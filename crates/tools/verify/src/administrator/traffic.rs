@@ -83,8 +83,9 @@ impl Administrator {
     fn read(&mut self, place: &TopicPartition) -> Result<()> {
         let log = self.logs.entry(place.1).or_default();
         let (expected, found) = (log.offsets(), self.probe.offsets(place)?);
+        // Every DeleteRecords is repeated until it is confirmed, so no leader may start earlier (DEL-3).
         ensure!(
-            found.start <= expected.start && found.end >= expected.end,
+            found.start == expected.start && found.end >= expected.end,
             "the log has the offsets {found:?}, but must have {expected:?}"
         );
         let mut next = expected.start;

@@ -1,6 +1,7 @@
 //! Fault injection.
 //!
 //! * `fault`: kinds of faults and their actions. `schedule`: chooses faults from a seed. Both are pure.
+//! * `power_overlap`: adds a power cut of all nodes to another fault.
 //! * `injector`: the thread that runs the schedule.
 //! * `damage`: flips bits and removes files. `repair`: checks that the cluster repairs this damage.
 //! * `nodes`: the trait for nodes that faults can affect. It has three implementations: `own_nodes` (processes that
@@ -21,6 +22,7 @@ mod injector;
 mod network;
 mod nodes;
 mod own_nodes;
+mod power_overlap;
 mod repair;
 mod schedule;
 

@@ -13,7 +13,7 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 
 use super::fault::{Action, Cut, Damage, Fault, FaultKind, Harm, Roles, Step};
-use super::host_faults;
+use super::{host_faults, power_overlap};
 
 /// The number of kills in `kill-again`.
 const KILLS_AGAIN: u32 = 10;
@@ -105,9 +105,9 @@ impl Schedule {
             coordinator: roles.coordinator.filter(spared),
             metadata_disks: roles.metadata_disks.clone(),
         };
-        // `power-all` affects all nodes, so it can't overlap with another fault.
-        let fits = |kind: &FaultKind| {
-            *kind != FaultKind::PowerAll && !kind.is_of_host() && !(first.loses_data() && kind.loses_data())
+        let fits = |kind: &FaultKind| match kind {
+            FaultKind::PowerAll => power_overlap::may_interrupt(first),
+            _ => !(kind.is_of_host() || (first.loses_data() && kind.loses_data())),
         };
         let mut kinds: Vec<FaultKind> = self.kinds.iter().copied().filter(fits).collect();
         // Two wrong clocks may be a majority, which rightly lets records expire.
@@ -115,10 +115,20 @@ impl Schedule {
         let Some(kind) = kinds.choose(&mut self.random) else {
             return;
         };
-        let Some(second) = self.one(*kind, &others) else { return };
+        let is_cut = *kind == FaultKind::PowerAll;
+        let Some(second) = self.one(*kind, if is_cut { roles } else { &others }) else {
+            return;
+        };
         let length = fault.steps.last().map_or(Duration::ZERO, |step| step.at);
         let begin = self.between(Duration::ZERO, length);
-        fault.name = format!("{}, {} s later {}", fault.name, seconds(begin), second.name);
+        let name = format!("{}, {} s later {}", fault.name, seconds(begin), second.name);
+        if is_cut {
+            if power_overlap::interrupt(fault, &second, begin) {
+                fault.name = name;
+            }
+            return;
+        }
+        fault.name = name;
         let later = second.steps.into_iter().map(|step| Step {
             at: step.at + begin,
             ..step
