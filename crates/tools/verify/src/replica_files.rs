@@ -23,13 +23,14 @@ impl ReplicaFiles {
         self.0.get(&node).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// The directory of the node's replica.
+    /// The directory of the node's replica. A power cut may leave one without a topic id in another log directory.
     pub(crate) fn directory(&self, node: i32, (topic, index): &TopicPartition) -> Option<PathBuf> {
-        let mut all = self
+        let all = self
             .log_dirs(node)
             .iter()
             .map(|dir| dir.join(format!("{topic}-{index}")));
-        all.find(|directory| directory.is_dir())
+        let has_topic_id = |it: &PathBuf| fs::metadata(it.join("partition.metadata")).is_ok_and(|file| file.len() > 0);
+        all.filter(|it| it.is_dir()).min_by_key(|it| !has_topic_id(it))
     }
 
     /// The nodes that have a replica of the partition.
@@ -144,6 +145,16 @@ pub(crate) mod tests {
             (node, vec![log_dir])
         });
         (folder, ReplicaFiles(nodes.into()))
+    }
+
+    #[test]
+    fn a_directory_without_a_topic_id_does_not_hide_the_replica() {
+        let (folder, mut files) = two_replicas();
+        let other = folder.path().join("other");
+        fs::create_dir_all(other.join("t-0")).unwrap();
+        fs::write(other.join("t-0/partition.metadata"), "").unwrap();
+        files.0.get_mut(&2).unwrap().insert(0, other);
+        files.compare(&[1, 2], &("t".to_owned(), 0), &(0..8)).unwrap();
     }
 
     #[test]
