@@ -7,6 +7,8 @@ use admin::explain::{add_user, causes, explain, io_kind};
 
 /// The standard library's text for `EACCES`.
 const DENIED: &str = "Permission denied (os error 13)";
+/// The storage layer's text for a sync that the disk has failed.
+const FAILED_SYNC: &str = "sync failed, written data may be lost";
 
 /// An error that the operator can fix by changing one configuration key.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -40,6 +42,10 @@ pub(crate) fn directory_error(key: &'static str, error: &anyhow::Error) -> anyho
     // finds an `io::Error`, but the error of an offline directory is plain text.
     if io_kind(error) != Some(io::ErrorKind::PermissionDenied) && what.contains(DENIED) {
         add_user(&mut what);
+    }
+    // A running node logs this line for the same fault.
+    if what.contains(FAILED_SYNC) {
+        tracing::error!(reason = FAILED_SYNC, "exiting after a fatal fault");
     }
     SettingError { key, what }.into()
 }
