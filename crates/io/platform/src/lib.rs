@@ -18,6 +18,8 @@ pub mod portable;
 #[cfg(test)]
 #[cfg(target_os = "linux")]
 mod tests;
+#[cfg(target_os = "linux")]
+mod volume_id;
 
 pub use closed_pipe::is_reader_gone;
 pub use cpu_waits::{CoreTicks, CpuLimits, Throttling, run_queue_time};
@@ -28,3 +30,5 @@ pub use loopback::bind_loopback;
 pub use parent::end_with_parent;
 #[cfg(not(target_os = "linux"))]
 pub use portable::*;
+#[cfg(target_os = "linux")]
+pub use volume_id::volume_id;

@@ -37,6 +37,11 @@ pub fn mount_id(_path: &Path) -> Option<String> {
     None
 }
 
+/// `None`, because nothing tells a volume from its snapshot.
+pub fn volume_id(_path: &Path) -> Option<String> {
+    None
+}
+
 /// The machine's memory.
 pub fn memory_limit() -> Option<u64> {
     let printed = printed_id(Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]))?;

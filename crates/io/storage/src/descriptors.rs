@@ -196,6 +196,10 @@ impl FileSystem for Limited {
         self.inner.device(path)
     }
 
+    fn volume_id(&self, path: &Path) -> Option<String> {
+        self.inner.volume_id(path)
+    }
+
     fn mount_id(&self, path: &Path) -> Option<String> {
         self.inner.mount_id(path)
     }

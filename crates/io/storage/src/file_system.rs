@@ -265,6 +265,12 @@ pub trait FileSystem: Debug + Send + Sync {
         None
     }
 
+    /// A text that the volume of `path` keeps for life, and that a new volume from its snapshot doesn't have. `None` if the
+    /// system can't tell.
+    fn volume_id(&self, _path: &Path) -> Option<String> {
+        None
+    }
+
     /// The size of the volume of `path`.
     ///
     /// # Errors

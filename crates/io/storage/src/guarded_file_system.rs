@@ -285,6 +285,10 @@ impl FileSystem for GuardedFileSystem {
         self.health.read("stat", Some(path), || self.inner.free_bytes(path))
     }
 
+    fn volume_id(&self, path: &Path) -> Option<String> {
+        self.inner.volume_id(path)
+    }
+
     fn device(&self, path: &Path) -> io::Result<u64> {
         self.health.read("stat", Some(path), || self.inner.device(path))
     }

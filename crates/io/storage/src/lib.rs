@@ -19,6 +19,7 @@ mod file_age;
 mod file_names;
 mod file_system;
 mod guarded_file_system;
+mod home_volume;
 mod journal;
 mod log;
 mod log_config;
@@ -43,6 +44,7 @@ pub use directory::{
 };
 pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall, STALLED_AFTER};
 pub use file_system::{File, FileLock, FileRoom, FileStat, FileSystem, OpenMode};
+pub use home_volume::HomeVolume;
 pub use log::{
     AgeCheck, BegunAppend, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry,
     FileRead, FlushTask, Flushed, FlushesEnd, IndexCheck, Log, LogContent, LogCopy, OpenInput, PendingAppend,

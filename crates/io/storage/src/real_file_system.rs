@@ -285,6 +285,10 @@ impl FileSystem for RealFileSystem {
         Ok(fs::metadata(path)?.dev())
     }
 
+    fn volume_id(&self, path: &Path) -> Option<String> {
+        platform::volume_id(path)
+    }
+
     fn mount_id(&self, path: &Path) -> Option<String> {
         platform::mount_id(path)
     }

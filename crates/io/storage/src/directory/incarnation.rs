@@ -11,7 +11,7 @@
 //!   hold bytes that aren't on disk. The broker also removes the file when it finds that a log has lost records.
 //! - The file's actual creation time differs from the creation time stored in it. The directory is a copy, and may lack
 //!   later writes. A copy isn't recognised if an earlier release wrote the file, or if the file system records no
-//!   creation time.
+//!   creation time. A directory on another volume is a copy too (`home_volume`).
 //!
 //! The last line is a CRC of the others. Earlier releases ignore it, and write the file without it.
 
@@ -24,6 +24,7 @@ use crate::checked_copy::with_crc;
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, LogDirectory};
 use crate::file_system::{FileSystem, OpenMode};
+use crate::home_volume::HomeVolume;
 
 const FILE_NAME: &str = "klamm.incarnation";
 /// The key under which `klamm.incarnation` stores its own creation time, in nanoseconds.
@@ -146,7 +147,9 @@ impl LogDirectory {
         }
         let found = self.file_system().file_stat(&path).during("stat", &path)?.created_ns;
         let written = value(&text, CREATED).and_then(|created| created.parse().ok());
-        Ok(found.is_some() && written.is_some() && found != written)
+        let volume = HomeVolume::of(self.file_system(), self.path());
+        let is_snapshot = volume.has_changed().during("read", self.path())?;
+        Ok(is_snapshot || (found.is_some() && written.is_some() && found != written))
     }
 
     /// Durably removes `klamm.incarnation`, so that the next startup assumes an unclean shutdown.
@@ -170,6 +173,9 @@ impl LogDirectory {
         let temporary = temporary(&path);
         drop(files.open(&temporary, OpenMode::CREATE).during("create", &temporary)?);
         let created = files.file_stat(&temporary).during("stat", &temporary)?.created_ns;
-        write_file_atomically(files, &path, with_crc(&incarnation.encode(created)).as_bytes()).during("write", &path)
+        write_file_atomically(files, &path, with_crc(&incarnation.encode(created)).as_bytes())
+            .during("write", &path)?;
+        // Only now, so that the old incarnation of a snapshot is never trusted.
+        HomeVolume::of(files, self.path()).claim().during("write", self.path())
     }
 }

@@ -119,6 +119,23 @@ fn a_copied_incarnation_is_recognised() {
 }
 
 #[test]
+fn a_volume_snapshot_is_a_copy_until_the_broker_has_registered_on_it() {
+    let open = |disk: &MemoryFileSystem| LogDirectory::open(Arc::new(disk.clone()), Path::new("/data")).unwrap();
+    let incarnation = Incarnation {
+        boot_id: BootId("boot".to_owned()),
+        broker_epoch: BrokerEpoch(1),
+    };
+    let original = MemoryFileSystem::new();
+    open(&original).write_incarnation(&incarnation).unwrap();
+    let snapshot = open(&original.snapshot());
+    original.power_cut(1);
+    assert!(!open(&original).is_copy().unwrap());
+    assert!(snapshot.is_copy().unwrap());
+    snapshot.write_incarnation(&incarnation).unwrap();
+    assert!(!snapshot.is_copy().unwrap());
+}
+
+#[test]
 fn retired_partitions_are_removed_later() {
     let disk = MemoryFileSystem::new();
     let directory = open(&disk);

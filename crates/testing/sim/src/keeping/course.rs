@@ -45,7 +45,7 @@ pub(crate) struct Keeping {
     pub(super) identities: Vec<DamagedIdentity>,
     /// The partitions for which the administrator has requested `min.insync.replicas=1`.
     pub(super) lowered_min_isr: BTreeSet<String>,
-    /// Whether all metadata was emptied, or a voter was restored from a copy that it can't recognise.
+    /// Whether all metadata was emptied, or the operator has rolled a voter's volume back in place.
     pub(super) may_lose_metadata: bool,
     /// Whether committed metadata is lost. From then on only the records on the disks are checked.
     pub(crate) has_lost_metadata: bool,

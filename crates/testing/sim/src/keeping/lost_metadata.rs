@@ -32,8 +32,8 @@ pub(super) fn has_origin(disk: &MemoryFileSystem) -> bool {
     disk.exists(&origin()).unwrap_or(false)
 }
 
-/// A copy that the voter can't recognise, like a snapshot of the volume.
-pub(super) fn unrecognisable_copy(disk: &MemoryFileSystem) -> MemoryFileSystem {
+/// A volume that the operator rolls back in place, against the guide. No program can tell that from a power cut.
+pub(super) fn rolled_back(disk: &MemoryFileSystem) -> MemoryFileSystem {
     let copy = disk.copy();
     let _ = copy.remove_file(&origin());
     copy

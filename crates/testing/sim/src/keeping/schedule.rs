@@ -8,7 +8,7 @@ use types::{Offset, TopicIdPartition};
 
 use super::administrator::{Action, Configs};
 use super::ledger::all_partitions;
-use super::lost_metadata::unrecognisable_copy;
+use super::lost_metadata::rolled_back;
 use super::offsets::Committer;
 use super::stored_log::LOG_DIRS;
 use super::undoer::{KINDS, SCRATCH};
@@ -144,13 +144,13 @@ fn harm_during_outage(world: &mut World) -> Result<(), Violation> {
 fn restore_beside_laggard(world: &mut World) -> Result<(), Violation> {
     let order = world.any_replicas(world.hosts.len());
     let (restored, keeper, laggard) = (order[0], order[1], order[2]);
-    let is_recognisable = world.dice.random_ratio(2, 3);
+    let kind = world.dice.random_range(0..4);
     if let Some(host) = world.hosts.get_mut(&restored) {
         let copy = host.copy.take().unwrap_or_else(|| host.disk.copy());
-        host.copy = Some(if is_recognisable {
-            copy
-        } else {
-            unrecognisable_copy(&copy)
+        host.copy = Some(match kind {
+            0 => rolled_back(&copy),
+            1 => copy,
+            _ => host.disk.snapshot(),
         });
     }
     world.inflict(Fault::Kill(vec![(laggard, UNTIL_STARTED_MS)]))?;

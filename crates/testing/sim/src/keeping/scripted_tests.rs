@@ -10,7 +10,7 @@ use types::{Offset, TopicIdPartition};
 use super::administrator::{Action, Configs};
 use super::damage::Harm;
 use super::invalid_batches::Flaw;
-use super::lost_metadata::unrecognisable_copy;
+use super::lost_metadata::rolled_back;
 use super::producer::{Change, Producer};
 use super::schedule::{COMPACTED, PLAIN, UNTIL_STARTED_MS};
 use super::stored_log::{Snapshot, StoredLog};
@@ -335,9 +335,14 @@ fn a_restored_voter_beside_a_laggard_loses_no_metadata() {
 }
 
 #[test]
-fn records_stay_when_a_voter_on_a_volume_snapshot_loses_their_topic() {
+fn a_voter_on_a_volume_snapshot_beside_a_laggard_loses_no_metadata() {
+    keeps_the_promises(|world| restore_a_voter_beside_a_laggard(world, MemoryFileSystem::snapshot));
+}
+
+#[test]
+fn records_stay_when_a_voter_on_a_rolled_back_volume_loses_their_topic() {
     keeps_the_promises(|world| {
-        restore_a_voter_beside_a_laggard(world, unrecognisable_copy)?;
+        restore_a_voter_beside_a_laggard(world, rolled_back)?;
         panic!("the metadata has survived");
     });
 }

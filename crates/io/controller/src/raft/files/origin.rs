@@ -2,13 +2,13 @@
 //!
 //! The file contains its own creation time. `cp`, `rsync` and `tar` copy the content, but not that time. The node
 //! creates the file anew from time to time, so an older copy is also recognised after it was written over the existing files. A snapshot
-//! of a whole volume keeps the time, and isn't recognised. Earlier releases ignore the file.
+//! of a whole volume keeps the time, and is recognised by its other block device. Earlier releases ignore the file.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use storage::{FileSystem, OpenMode, is_full, read_file, write_file_atomically};
+use storage::{FileSystem, HomeVolume, OpenMode, is_full, read_file, write_file_atomically};
 
 use super::slot_file::about;
 
@@ -37,7 +37,8 @@ impl Origin {
         let Some(content) = read_file(self.files.as_ref(), &path).map_err(about(&path))? else {
             return Ok(false);
         };
-        Ok(self.creation_time(&path)?.is_some_and(|own| own.as_bytes() != content))
+        let is_snapshot = self.volume().has_changed().map_err(about(&self.directory))?;
+        Ok(is_snapshot || self.creation_time(&path)?.is_some_and(|own| own.as_bytes() != content))
     }
 
     /// Marks the directory as the original. On a full disk the old file stays.
@@ -52,7 +53,12 @@ impl Origin {
         let temporary = self.directory.join(TEMPORARY_NAME);
         drop(self.files.open(&temporary, OpenMode::CREATE)?);
         let content = self.creation_time(&temporary)?.unwrap_or_default();
-        write_file_atomically(self.files.as_ref(), &self.directory.join(FILE_NAME), content.as_bytes())
+        write_file_atomically(self.files.as_ref(), &self.directory.join(FILE_NAME), content.as_bytes())?;
+        self.volume().claim()
+    }
+
+    fn volume(&self) -> HomeVolume<'_> {
+        HomeVolume::of(self.files.as_ref(), &self.directory)
     }
 
     /// The time as a line of text. `None` if the file system records none.

@@ -28,7 +28,7 @@ impl SeededRandom {
 
 /// The amount added to a file's creation time when the file is copied. Simulated creation times are small sequence
 /// numbers, so a copy's time never equals an original's.
-const COPIED_LATER_NS: u64 = 1 << 40;
+pub(super) const COPIED_LATER_NS: u64 = 1 << 40;
 
 /// The unit that a disk writes as a whole.
 const SECTOR_BYTES: usize = 512;
@@ -154,12 +154,12 @@ impl FileNode {
     }
 
     /// A copy whose bytes are all durable.
-    fn copy(&self) -> Self {
+    fn copy(&self, later_ns: u64) -> Self {
         Self {
             current: self.current.clone(),
             allocated: self.allocated,
             changed: self.changed,
-            created_ns: self.created_ns + COPIED_LATER_NS,
+            created_ns: self.created_ns + later_ns,
             writes: self.writes,
             dirty_bytes: 0,
             synced: self.current.clone(),
@@ -274,11 +274,11 @@ impl DirectoryNode {
     }
 
     /// A copy whose files and directories are all durable.
-    pub(super) fn copy(&self) -> Self {
+    pub(super) fn copy(&self, later_ns: u64) -> Self {
         let copied = self.current.iter().map(|(name, node)| {
             let copy = match node {
-                Node::File(file) => Node::File(Arc::new(Mutex::new(file.lock().copy()))),
-                Node::Directory(directory) => Node::Directory(Arc::new(Mutex::new(directory.lock().copy()))),
+                Node::File(file) => Node::File(Arc::new(Mutex::new(file.lock().copy(later_ns)))),
+                Node::Directory(directory) => Node::Directory(Arc::new(Mutex::new(directory.lock().copy(later_ns)))),
             };
             (name.clone(), copy)
         });

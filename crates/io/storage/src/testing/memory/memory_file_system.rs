@@ -13,7 +13,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use types::TimestampMs;
 
 use super::conditions::{CachedReads, DeviceWrite};
-use super::inodes::{DirectoryNode, FileNode, Node, SeededRandom};
+use super::inodes::{COPIED_LATER_NS, DirectoryNode, FileNode, Node, SeededRandom};
 use super::memory_file::MemoryFile;
 use super::operations::{Operation, Step};
 use crate::file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
@@ -36,6 +36,7 @@ pub(super) struct State {
     pub(super) bytes_read: u64,
     files_made: u64,
     mounts: u64,
+    volume: u64,
     /// The file system call at which the simulated process ends, if a test has set one with `stop_at`.
     step: Option<Step>,
     faults: Vec<Fault>,
@@ -88,12 +89,23 @@ impl MemoryFileSystem {
     /// Another disk with the same content, like a restored backup.
     #[must_use]
     pub fn copy(&self) -> Self {
+        self.duplicate(COPIED_LATER_NS, 0)
+    }
+
+    /// A new volume from a snapshot of this one. Its files keep their creation times.
+    #[must_use]
+    pub fn snapshot(&self) -> Self {
+        self.duplicate(0, 1)
+    }
+
+    fn duplicate(&self, later_ns: u64, new_volumes: u64) -> Self {
         let copy = Self::new();
         {
             let (mut copied, state) = (copy.state.lock(), self.state.lock());
-            copied.root = state.root.copy();
+            copied.root = state.root.copy(later_ns);
             copied.files_made = state.files_made;
-            copied.mounts = state.mounts;
+            copied.mounts = state.mounts + new_volumes;
+            copied.volume = state.volume + new_volumes;
         }
         copy
     }
@@ -448,6 +460,10 @@ impl FileSystem for MemoryFileSystem {
 
     fn device(&self, _path: &Path) -> io::Result<u64> {
         Ok(0)
+    }
+
+    fn volume_id(&self, _path: &Path) -> Option<String> {
+        Some(self.state.lock().volume.to_string())
     }
 
     fn mount_id(&self, _path: &Path) -> Option<String> {
