@@ -26,6 +26,7 @@ impl World {
             return Ok(());
         }
         self.look()?;
+        self.operator_at = None;
         *self.faults.entry(fault.kind()).or_default() += 1;
         self.trace.event(self.now_ms, format_args!("{fault:?}"));
         let heal_in = |world: &mut Self, ms: u64| {

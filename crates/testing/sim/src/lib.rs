@@ -43,6 +43,7 @@ mod inflict;
 mod invariants;
 mod keeping;
 mod mirror;
+mod missing_disks;
 mod names;
 mod network;
 mod node;

@@ -17,6 +17,7 @@ use crate::history::History;
 use crate::hosts::{End, Host};
 use crate::invariants::{Invariants, Violation};
 use crate::keeping::Keeping;
+use crate::missing_disks;
 use crate::network::SimNetwork;
 use crate::node::Node;
 use crate::panics;
@@ -63,6 +64,8 @@ pub(crate) struct World {
     pub(crate) pairs: BTreeMap<String, u64>,
     next_look: u64,
     pub(crate) heal_at: Option<u64>,
+    /// When the operator next looks for missing disks. `None` while faults last.
+    pub(crate) operator_at: Option<u64>,
     /// Number of faults by kind.
     pub(crate) faults: BTreeMap<&'static str, u64>,
 }
@@ -129,6 +132,7 @@ impl World {
             pairs: BTreeMap::new(),
             next_look: 0,
             heal_at: None,
+            operator_at: None,
             faults: BTreeMap::new(),
         })
     }
@@ -254,6 +258,10 @@ impl World {
             self.trace.mix(&[high, end, u64::from(replica.is_leader)]);
         }
         self.note_cleaned(&views);
+        if self.operator_at.is_some_and(|at| at <= self.now_ms) {
+            self.operator_at = Some(self.now_ms + missing_disks::LOOKS_AFTER_MS);
+            self.give_up_missing_disks(&views);
+        }
         self.clients.epochs.lock().on_look(&views, self.now_ms);
         self.replicas = views.into_iter().flat_map(|view| view.replicas.into_values()).collect();
         checked
@@ -359,6 +367,10 @@ impl World {
     pub(crate) fn end_chaos(&mut self) {
         self.heal();
         let now = self.now_ms;
+        // That workload decides for itself when to give up disks.
+        if self.scenario.workload != Workload::Trust {
+            self.operator_at = Some(now + missing_disks::LOOKS_AFTER_MS);
+        }
         for host in self.hosts.values_mut() {
             host.start_at = host.start_at.map(|at| at.min(now));
             host.frozen_until = host.frozen_until.map(|at| at.min(now));

@@ -8,14 +8,13 @@ use wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterRe
 use wire::messages::create_partitions_request::CreatePartitionsTopic;
 use wire::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
 use wire::messages::delete_topics_request::DeleteTopicState;
-use wire::messages::elect_leaders_request::TopicPartitions;
 use wire::messages::{
     AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, BrokerId, CreatePartitionsRequest,
-    CreateTopicsRequest, DeleteTopicsRequest, ElectLeadersRequest, TopicName,
+    CreateTopicsRequest, DeleteTopicsRequest, TopicName,
 };
 
 use super::ledger::SharedLedger;
-use crate::clients::{CREATE_MS, Client, UNCLEAN_ELECTION, configuration, deletion};
+use crate::clients::{CREATE_MS, Client, configuration, deletion};
 use crate::fabric::NodeId;
 
 const ANSWER: Duration = Duration::from_millis(CREATE_MS.unsigned_abs() as u64 + 1_500);
@@ -40,7 +39,6 @@ pub(crate) enum Action {
     /// Moves the replica of the request's broker to this log directory.
     Move(i32, &'static str),
     Configure(Configs),
-    ElectUncleanly(i32),
 }
 
 impl Action {
@@ -55,7 +53,6 @@ impl Action {
             Self::Reassign(_, None) => "cancelled reassignment",
             Self::Move(..) => "move between directories",
             Self::Configure(_) => "changed config",
-            Self::ElectUncleanly(_) => "unclean election",
         }
     }
 }
@@ -148,24 +145,6 @@ impl Administrator {
                 let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![directory]);
                 let response = client.call(node, 2, &request, ANSWER).await.ok()?;
                 Some(response.results.first()?.partitions.first()?.error_code)
-            }
-            Action::ElectUncleanly(partition) => {
-                let topic = TopicPartitions::default()
-                    .with_topic(name)
-                    .with_partitions(vec![*partition]);
-                let request = ElectLeadersRequest::default()
-                    .with_election_type(UNCLEAN_ELECTION)
-                    .with_topic_partitions(Some(vec![topic]))
-                    .with_timeout_ms(CREATE_MS);
-                let response = client.call(node, 2, &request, ANSWER).await.ok()?;
-                Some(
-                    response
-                        .replica_election_results
-                        .first()?
-                        .partition_result
-                        .first()?
-                        .error_code,
-                )
             }
             Action::Configure(configs) => {
                 let request = configuration(TOPIC_RESOURCE, name.0, configs);

@@ -12,7 +12,6 @@ use storage::FileSystem;
 use tokio::sync::oneshot;
 use types::{BrokerId, TopicId};
 
-use super::administrator::Action;
 use super::damage::metadata_directory;
 use super::ledger::all_partitions;
 use super::offsets::Committer;
@@ -66,40 +65,9 @@ impl World {
             self.restart_failed_disks()?;
             if self.now_ms > until - patience_ms / 2 {
                 self.skip_last_copies()?;
-                self.give_up_missing_logs(&views)?;
             }
             self.run_for(CHECK_EVERY_MS)?;
         }
-    }
-
-    /// Follows the advice of a broker whose log is missing, while every other current log may be an old copy (EMPTY-2). The
-    /// election compares those logs, so the later checks still miss no record.
-    fn give_up_missing_logs(&mut self, views: &[NodeView]) -> Result<(), Violation> {
-        let Some(image) = self.invariants.newest().cloned() else {
-            return Ok(());
-        };
-        for topic in image.topics() {
-            for (id, partition) in topic.partitions_with_ids() {
-                let lacks_log =
-                    |it: &&NodeView| partition.awaits_log_of(BrokerId(it.node)) && !it.replicas.contains_key(&id);
-                let Some(view) = views.iter().find(lacks_log).filter(|_| !partition.has_complete_log()) else {
-                    continue;
-                };
-                let (node, name, action) = (
-                    view.node,
-                    topic.name.to_string(),
-                    Action::ElectUncleanly(id.partition.0),
-                );
-                *self.faults.entry(action.kind()).or_default() += 1;
-                self.note(format_args!("{name}: {action:?}"));
-                let mut administrator = self.administrator();
-                self.perform(
-                    action.kind(),
-                    async move { administrator.act(node, &name, &action).await },
-                )?;
-            }
-        }
-        Ok(())
     }
 
     /// Runs `klamm log skip` for damage of which no replica has a good copy. Only records that were never acknowledged can
