@@ -162,6 +162,10 @@ pub(crate) fn form(min_isr: usize, level: Level) -> Result<Arc<View>, Violation>
             index: 0,
             replicas: vec![1, 2, 3],
         }],
+        configs: vec![metadata::proto::ConfigEntry {
+            key: "min.insync.replicas".to_owned(),
+            value: Some(min_isr.to_string()),
+        }],
         ..CreateTopicItem::default()
     };
     let create = CreateTopicsRequest {

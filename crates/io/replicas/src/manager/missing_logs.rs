@@ -90,7 +90,7 @@ impl ReplicaManager {
             if is_coming || is_here || self.logs.directory_of_unopened(id).is_some() {
                 continue;
             }
-            let name = format!("{}-{}", topic.name, id.partition);
+            let name = format!("{}/{}", topic.name, id.partition);
             if registration.awaits_log_of(self.shared.local) && !registration.has_complete_log() {
                 missing.offline.push(name);
             } else if registration.replicas.len() > 1 {
@@ -144,7 +144,7 @@ mod tests {
         let replicas = &lone.replicas;
         assert_eq!(replicas.shared().local, BrokerId(1));
         let missing = replicas.missing_logs(&image);
-        assert_eq!(missing.copied, ["copied-0"]);
-        assert_eq!(missing.lost, ["lost-0"]);
+        assert_eq!(missing.copied, ["copied/0"]);
+        assert_eq!(missing.lost, ["lost/0"]);
     }
 }

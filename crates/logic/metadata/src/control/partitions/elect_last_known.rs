@@ -16,7 +16,7 @@ use super::log_comparison::{Choice, compare, is_missing};
 use super::release_5_order;
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, ControlDefaults, Decision};
-use crate::image::{MetadataImage, PartitionRegistration};
+use crate::image::{MIN_INSYNC_REPLICAS, MetadataImage, PartitionRegistration};
 use crate::proto::{ElectLastKnownRequest, ElectLastKnownResponse, FormerLog, LogEndReport, MetadataRecord};
 
 /// Whether the partition can only get a leader by comparing the logs of its last known ELR, or by an unclean election.
@@ -104,7 +104,7 @@ fn choose(
     // After an undelete or a rescue, the list names the logs of its plan.
     let is_known = |broker| partition.last_known_elr.contains(&broker) || partition.former_log(broker).is_some();
     reports.retain(|report| is_known(BrokerId(report.broker_id)));
-    if waits_for_disk(image, id, &reports, defaults) {
+    if waits_for_disk(image, id, &reports) {
         return None;
     }
     compare(image, id, &reports, defaults)
@@ -112,18 +112,15 @@ fn choose(
 
 /// Whether an election could lose records that a missing disk has.
 ///
-/// With `min.insync.replicas=1`, the disk that failed last is nearly always the only one that is known to be current. The operator
-/// has accepted its loss with that setting, so the partition goes on if another replica has a log.
-fn waits_for_disk(
-    image: &MetadataImage,
-    id: TopicIdPartition,
-    reports: &[&LogEndReport],
-    defaults: &ControlDefaults,
-) -> bool {
+/// With `min.insync.replicas=1`, the disk that failed last is nearly always the only one that is known to be current. An operator
+/// who sets that on the topic has accepted its loss, so the partition goes on if another replica has a log. The cluster-wide value
+/// is no such consent, because the first controller stores one by itself.
+fn waits_for_disk(image: &MetadataImage, id: TopicIdPartition, reports: &[&LogEndReport]) -> bool {
     let (Some(partition), Some(topic)) = (image.partition(id), image.topic_by_id(id.topic_id)) else {
         return false;
     };
-    let needs_one_copy = image.min_insync_replicas(&topic.name, defaults.min_insync_replicas) == 1;
+    let own_min_isr = image.topic_config(&topic.name).get(MIN_INSYNC_REPLICAS);
+    let needs_one_copy = own_min_isr.is_some_and(|value| value.trim() == "1");
     let has_other_log = reports.iter().any(|report| report.log_end_offset > 0);
     reports.iter().any(|report| is_missing(report))
         && !partition.has_complete_log()

@@ -170,10 +170,16 @@ fn a_partition_waits_for_the_disks_that_were_current() {
 }
 
 #[test]
-fn a_missing_disk_is_passed_over_with_a_witness_or_a_min_isr_of_1() {
+fn a_missing_disk_is_passed_over_with_a_witness_or_the_topics_own_min_isr_of_1() {
     // Without a witness, the missing disk may have records that the power cut took from broker 2.
-    for (min_isr, second, leader) in [(2, Disk::Synced, 2), (2, Disk::Unsynced, -1), (1, Disk::Unsynced, 2)] {
+    for (min_isr, own, second, leader) in [
+        (2, None, Disk::Synced, 2),
+        (2, None, Disk::Unsynced, -1),
+        (1, None, Disk::Unsynced, -1),
+        (1, Some("1"), Disk::Unsynced, 2),
+    ] {
         let (mut cluster, id) = cut(min_isr);
+        cluster.set_config(proto::ConfigResourceType::Topic, "t", "min.insync.replicas", own);
         for (broker, disk) in [(1, Disk::Empty), (2, second), (3, Disk::Unsynced)] {
             return_with(&mut cluster, broker, disk);
         }

@@ -91,7 +91,7 @@ fn the_only_replica_stays_offline_until_its_disk_is_back_or_the_loss_is_accepted
     let disk = cluster.nodes()[0].log_dir();
     let start_without_disk = |cluster: &mut Cluster| {
         start_all(cluster);
-        let words = ["logs are missing", "orders-0", disk.to_str().unwrap(), "--type unclean"];
+        let words = ["logs are missing", "orders/0", disk.to_str().unwrap(), "--type unclean"];
         wait_for_line(&cluster.nodes()[0], &words);
         let refused = cluster.klamm(&["produce", TOPIC, "x", "--timeout=2s"]).unwrap();
         assert!(!refused.status.success(), "{refused:?}");

@@ -235,7 +235,7 @@ fn an_empty_directory_is_refused_where_the_operator_says_so_and_else_what_is_cop
     cluster.restart(3).unwrap();
     let node = cluster.node(3).unwrap();
     node.wait_for_log("copying them from other brokers", 60).unwrap();
-    node.wait_for_log("load-0, load-1", 5).unwrap();
+    node.wait_for_log("load/0, load/1", 5).unwrap();
     cluster.wait_for_isr(TOPIC, 3, 60).unwrap();
 }
 
