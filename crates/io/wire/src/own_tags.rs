@@ -56,6 +56,10 @@ pub const MIRROR_TAG: i32 = 10_040;
 /// the tag, and its value is a `TopicAncestry` of `proto/mirror_calls.proto`.
 pub const ANCESTRY_TAG: i32 = 10_520;
 
+/// In a ListOffsets request, this tag asks for the offset from which on compaction has removed no tombstone and no marker.
+/// In the response, each partition without an error has the tag, and its value is that offset as an INT64.
+pub const HORIZON_TAG: i32 = 10_640;
+
 /// In a DescribeCluster request, this tag has a `MisfitsCall` of `proto/misfits.proto`. In the response, its value is the
 /// `MisfitsReply`.
 pub const MISFITS_TAG: i32 = 10_310;

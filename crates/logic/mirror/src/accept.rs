@@ -1,7 +1,7 @@
 //! Checks the batches of a source's answer.
 //!
 //! - MIR-1: a mirrored batch has the source's bytes, so also its offsets, timestamps, leader epoch and producer id.
-//!   Markers and gaps stay. Only `audit` adds batches: they lie in gaps, and give a consumer no record.
+//!   Markers and gaps stay. Only `audit` adds a batch: an empty one, for a source that ends in a gap.
 //! - MIR-3: `read_committed` gives the same records on both sides, because the log derives its aborted transactions from
 //!   the same markers.
 
@@ -72,6 +72,19 @@ impl Gaps {
             waits || !is_believed
         });
         batches.truncate(first_held.unwrap_or(count));
+    }
+}
+
+/// Leaves the transactional batches after the last marker to the next answer, if the source's log goes on after them.
+/// A log that catches up then rarely has an open transaction when compaction overtakes it, which could fail its audit.
+pub(crate) fn end_at_marker(batches: &mut Vec<Batch>, source_end: Offset) {
+    let is_behind = batches
+        .last()
+        .is_some_and(|last| last.header.next_offset() < source_end);
+    if is_behind && let Some(marker) = batches.iter().rposition(|batch| batch.header.is_control()) {
+        let mut later = batches.iter().enumerate().skip(marker + 1);
+        let open = later.find(|(_, batch)| batch.header.is_transactional());
+        batches.truncate(open.map_or(usize::MAX, |(at, _)| at));
     }
 }
 

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use records::{Batch, BatchHeader};
 use types::{ErrorCode, FetchPosition, LeaderEpoch, Offset, TimestampMs};
 
-use crate::accept::{Gaps, checked_batches, is_same_batch, misplaced};
+use crate::accept::{Gaps, checked_batches, end_at_marker, is_same_batch, misplaced};
 use crate::lag::Lag;
 use crate::{BareEnd, Problem, Proof, SourceOffsets};
 
@@ -276,7 +276,10 @@ impl Following {
         }
         self.gaps.hold_back(log.end, &mut batches, is_compacted);
         let has_batches = !batches.is_empty();
-        let batches = self.proof.admit(log, batches)?;
+        let mut batches = self.proof.admit(log, batches)?;
+        if is_compacted {
+            end_at_marker(&mut batches, source.end);
+        }
         (self.phase, self.has_diverged, self.has_followed) = (Phase::Follow, false, true);
         // An answer without the next batch doesn't show that the batch is right now.
         if !batches.is_empty() || source.end <= log.end || !self.problem.as_ref().is_some_and(Problem::is_failure) {

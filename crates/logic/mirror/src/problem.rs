@@ -43,7 +43,7 @@ pub enum Problem {
     /// The source has removed a tombstone that this log needs.
     #[error("it has missed tombstones: the source no longer has the key of offset {0}")]
     MissedTombstone(Offset),
-    /// The source has removed a marker that this log needs, and has left no room for another.
+    /// The source may have removed the marker of a transaction that is open here.
     #[error("it may have missed the marker of the transaction at offset {0}")]
     MissedMarker(Offset),
     /// The source has batches from before Kafka 0.11.
@@ -110,7 +110,11 @@ impl Problem {
             Self::Diverged => {
                 format!("{keep}. `klamm mirror start {which} --truncate` drops those that differ, and {anew} all")
             }
-            Self::MissedTombstone(_) | Self::MissedMarker(_) => {
+            Self::MissedMarker(_) => format!(
+                "after {anew}, the mirror copies it again. The source's delete.retention.ms and min.compaction.lag.ms \
+                 should cover that copy"
+            ),
+            Self::MissedTombstone(_) => {
                 format!(
                     "after {anew}, the mirror copies it again. The source's delete.retention.ms must cover that copy"
                 )

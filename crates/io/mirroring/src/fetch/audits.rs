@@ -109,6 +109,10 @@ impl Auditor<'_> {
         while self.is_current() {
             let (of_source, records) = match step {
                 AuditStep::Proven(proof) => return Ok(Some(proof)),
+                AuditStep::Horizon => {
+                    step = audit.on_horizon(source.removal_horizon(&self.led.name, &self.leader).await?)?;
+                    continue;
+                }
                 AuditStep::Own(from) => (None, self.read_own(from).await?),
                 AuditStep::Source(from) => {
                     let (offsets, records) = source.read(place, from, READ_BYTES).await?;
@@ -137,10 +141,7 @@ impl Auditor<'_> {
         let status = self.led.partition.mirrored_status().unwrap_or_default();
         let open = status.open_transactions.iter().map(|entry| OpenTransaction {
             producer_id: entry.producer_id,
-            producer_epoch: entry.producer_epoch,
-            coordinator_epoch: entry.coordinator_epoch,
             first_offset: entry.current_txn_first_offset.unwrap_or_default(),
-            last_timestamp: entry.last_timestamp,
         });
         open.collect()
     }

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use client::{EARLIEST, Isolation, LATEST, checked, epoch_ends_request, offsets_in, offsets_request};
 use coordinators::milliseconds;
 use futures::future::join_all;
 use mirror::{Problem, SourceLeader};
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
+use wire::HORIZON_TAG;
 use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use super::{CALL_TIMEOUT, Source};
@@ -78,6 +80,22 @@ impl Source {
             Some((name, extent))
         });
         extents.collect()
+    }
+
+    /// The offset from which on the leader has all markers. `None` from a source that doesn't tell it, such as Kafka.
+    pub(crate) async fn removal_horizon(
+        &self,
+        name: &TopicPartition,
+        leader: &SourceLeader,
+    ) -> Result<Option<Offset>, Problem> {
+        let request = list_offsets_request(&[(name.clone(), leader.epoch)], EARLIEST)
+            .with_unknown_tagged_field(HORIZON_TAG, Bytes::new());
+        let response = self.call(&leader.address, &request, i16::MAX).await;
+        let response = response.map_err(|refusal| Problem::Unreachable(refusal.message))?;
+        let (_, found) = offsets_in(&response).next().ok_or(Problem::NoLeader)?;
+        checked(found.error_code).map_err(Problem::Refused)?;
+        let value = found.unknown_tagged_fields.get(&HORIZON_TAG);
+        Ok(value.and_then(|value| Some(Offset(i64::from_be_bytes(value.as_ref().try_into().ok()?)))))
     }
 
     /// The log end offset of each partition, which is the end of its leader's epoch (MIR-7). The high watermark stands

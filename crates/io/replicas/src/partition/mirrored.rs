@@ -241,6 +241,19 @@ impl Partition {
         })
     }
 
+    /// The offset from which on this leader's log has all tombstones and markers, for a mirror that follows it. The log's
+    /// own removal horizon doesn't cover the gaps that it has copied from another cluster. `None` on a follower.
+    #[must_use]
+    pub fn horizon_for_mirrors(&self) -> Option<Offset> {
+        let state = self.lock();
+        let mirrored_end = match state.mirroring {
+            Mirroring::Never => Offset::ZERO,
+            Mirroring::Mirrored => state.log.log_end_offset(),
+            Mirroring::StoppedAt(_) => state.stop_offset().unwrap_or_else(|| state.log.log_end_offset()),
+        };
+        matches!(state.role, Role::Leader(_)).then(|| state.log.removal_horizon().max(mirrored_end))
+    }
+
     /// Whether the cutover of a mirrored topic has begun. The image may be ahead of the replica, and have the stop.
     pub(super) fn is_mirror_stopping(&self) -> bool {
         let image = self.shared.image.load();

@@ -75,7 +75,7 @@ impl Orphans {
         Ok(())
     }
 
-    pub(super) fn end_transaction(&mut self, producer: ProducerId, is_committed: bool) {
+    fn end_transaction(&mut self, producer: ProducerId, is_committed: bool) {
         let keys = self.undecided.remove(&producer).filter(|_| is_committed);
         for (key, last) in keys.unwrap_or_default() {
             self.commit(key, last);

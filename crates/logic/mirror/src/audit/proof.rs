@@ -1,7 +1,7 @@
-//! The result of an audit: which gaps the log may take, and the batches that it writes into them.
+//! The result of an audit: which gaps the log may take.
 
-use records::{Batch, BatchBuilder, EndTransactionMarker};
-use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use records::{Batch, BatchBuilder};
+use types::{LeaderEpoch, Offset, ProducerId};
 
 use crate::accept::follows_gap;
 use crate::{LocalLog, Problem};
@@ -11,14 +11,8 @@ use crate::{LocalLog, Problem};
 pub struct OpenTransaction {
     /// Its producer.
     pub producer_id: ProducerId,
-    /// The producer's epoch.
-    pub producer_epoch: ProducerEpoch,
-    /// That of the producer's last marker.
-    pub coordinator_epoch: i32,
     /// The offset of its first record.
     pub first_offset: Offset,
-    /// The timestamp of its last batch.
-    pub last_timestamp: TimestampMs,
 }
 
 /// A source's log that ends in a gap (KAFKA-17076).
@@ -39,20 +33,19 @@ pub struct Proof {
     pub(crate) end: Offset,
     /// The base offset and the number of records of each batch with a tombstone or a marker, in ascending order.
     pub(super) needed: Vec<(Offset, i32)>,
-    /// The transactions that get an abort marker, each at a free offset, in ascending order.
-    pub(super) aborts: Vec<(Offset, OpenTransaction)>,
     pub(crate) bare_end: Option<BareEnd>,
 }
 
 impl BareEnd {
     /// A batch without records, which gives the log the source's end offset.
     pub(crate) fn batch(self) -> Result<Batch, Problem> {
-        built(BatchBuilder::new(), self.end.plus(-1), self.epoch)
+        let builder = BatchBuilder::new().base_offset(self.end.plus(-1));
+        Ok(Batch::parse(&builder.leader_epoch(self.epoch).finish()?)?)
     }
 }
 
 impl Proof {
-    /// The batches up to the first gap that isn't proven, with the abort markers between them.
+    /// The batches up to the first gap that isn't proven.
     pub(crate) fn admit(&self, log: &LocalLog, batches: Vec<Batch>) -> Result<Vec<Batch>, Problem> {
         if bugs::is_planted(bugs::Bug::MirrorTrustsOldRetention) {
             return Ok(batches);
@@ -61,7 +54,7 @@ impl Proof {
         if log.is_empty() {
             return Ok(batches);
         }
-        let (mut end, mut epoch, mut admitted) = (log.end, log.last_epoch, Vec::with_capacity(batches.len()));
+        let (mut end, mut admitted) = (log.end, Vec::with_capacity(batches.len()));
         for batch in batches {
             let header = batch.header;
             if follows_gap(end, &header) {
@@ -72,32 +65,10 @@ impl Proof {
                 if header.next_offset() > self.end || !is_kept {
                     break;
                 }
-                for (offset, open) in self
-                    .aborts
-                    .iter()
-                    .filter(|(at, _)| (end..header.base_offset).contains(at))
-                {
-                    admitted.push(built(open.abort(), *offset, epoch.unwrap_or(header.leader_epoch))?);
-                }
             }
-            (end, epoch) = (header.next_offset(), Some(header.leader_epoch));
+            end = header.next_offset();
             admitted.push(batch);
         }
         Ok(admitted)
     }
-}
-
-impl OpenTransaction {
-    fn abort(&self) -> BatchBuilder {
-        let marker = EndTransactionMarker {
-            committed: false,
-            coordinator_epoch: self.coordinator_epoch.max(0),
-        };
-        BatchBuilder::end_transaction(self.producer_id, self.producer_epoch, marker, self.last_timestamp)
-    }
-}
-
-fn built(builder: BatchBuilder, offset: Offset, epoch: LeaderEpoch) -> Result<Batch, Problem> {
-    let bytes = builder.base_offset(offset).leader_epoch(epoch).finish()?;
-    Ok(Batch::parse(&bytes)?)
 }

@@ -3,8 +3,12 @@
 //! 1. Note the source's tombstones and markers above the log end. One that is missing now has no earlier records there.
 //! 2. Compare the log with the source's, and collect the values that the source has removed.
 //! 3. Read on in the source until each of them has a successor.
+//!
+//! A transaction is *unsure* if it is open here, and its marker may have been in a gap. The producer's next marker would
+//! then give it another transaction's outcome. The source still has the marker if it has one of the transaction's batches,
+//! or if its removal horizon says so. Otherwise nothing tells a commit from an abort, and the partition fails.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use records::Batch;
@@ -27,6 +31,8 @@ pub enum AuditStep {
     Source(Offset),
     /// Read this cluster's log from this offset, and call [`Audit::on_own`].
     Own(Offset),
+    /// Ask for the source's removal horizon, and call [`Audit::on_horizon`].
+    Horizon,
     /// The audit has succeeded.
     Proven(Proof),
 }
@@ -39,15 +45,6 @@ enum Stage {
     ReadOn,
 }
 
-/// A producer's first batch above the log end.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Sequel {
-    Abort,
-    /// Kafka's cleaner has removed the marker's record.
-    EmptyMarker,
-    Other,
-}
-
 /// An audit of one partition.
 #[derive(Debug)]
 pub struct Audit {
@@ -56,12 +53,12 @@ pub struct Audit {
     source: SourceOffsets,
     stage: Stage,
     proof: Proof,
-    /// The open transactions of which the source has shown no batch below the log end.
-    vanished: BTreeMap<ProducerId, OpenTransaction>,
-    sequels: BTreeMap<ProducerId, (Offset, Sequel)>,
-    /// The first offsets above the log end that belong to no batch.
-    free: Vec<Offset>,
-    ends_in_gap: bool,
+    /// The first offset of each open transaction whose marker the source may have removed, as far as it is read.
+    unsure: BTreeMap<ProducerId, Offset>,
+    /// The producers of open transactions that have shown no batch above the log end yet.
+    silent: BTreeSet<ProducerId>,
+    /// Whether step 1 has passed an offset that belongs to no batch.
+    has_gap: bool,
     /// After step 1, every second fetch extends the proof, until it meets a gap. Otherwise compaction could outrun every
     /// long audit. This says whether the next fetch does.
     extends: Option<bool>,
@@ -90,10 +87,9 @@ impl Audit {
                 bare_end,
                 ..Proof::default()
             },
-            vanished: open.iter().map(|open| (open.producer_id, *open)).collect(),
-            sequels: BTreeMap::new(),
-            free: Vec::new(),
-            ends_in_gap: false,
+            unsure: open.iter().map(|open| (open.producer_id, open.first_offset)).collect(),
+            silent: open.iter().map(|open| open.producer_id).collect(),
+            has_gap: false,
             extends: Some(false),
             orphans: Orphans::first_pass(KEYS_MAX),
             own: VecDeque::new(),
@@ -122,8 +118,7 @@ impl Audit {
         };
         if let Stage::Note(limit) = self.stage {
             if batches.is_empty() && from < source.end {
-                self.note_free(source.end.plus(-1));
-                (self.proof.end, self.ends_in_gap) = (source.end, true);
+                (self.proof.end, self.has_gap) = (source.end, true);
             }
             batches.iter().try_for_each(|batch| self.note(batch))?;
             let limit = limit.unwrap_or(source.end).min(source.end);
@@ -161,6 +156,18 @@ impl Audit {
         self.advance()
     }
 
+    /// Handles the source's removal horizon, from which on it has all markers. `None` if the source doesn't tell it.
+    ///
+    /// # Errors
+    /// Why the log can't take the gap.
+    pub fn on_horizon(&mut self, horizon: Option<Offset>) -> Result<AuditStep, Problem> {
+        let first = std::mem::take(&mut self.unsure).into_values().min();
+        match first.filter(|_| horizon.is_none_or(|horizon| horizon > self.log.end)) {
+            Some(first) => Err(Problem::MissedMarker(first)),
+            None => self.advance(),
+        }
+    }
+
     fn advance(&mut self) -> Result<AuditStep, Problem> {
         if matches!(self.stage, Stage::Note(_)) {
             return Ok(AuditStep::Source(self.proof.end));
@@ -170,7 +177,9 @@ impl Audit {
                 if let Some(step) = self.compare()? {
                     return Ok(step);
                 }
-                self.abort_vanished()?;
+                if self.has_gap && !self.unsure.is_empty() {
+                    return Ok(AuditStep::Horizon);
+                }
                 self.stage = Stage::ReadOn;
             }
             for batch in self
@@ -206,27 +215,22 @@ impl Audit {
     /// Adds the source's next batch to the proof.
     fn note(&mut self, batch: &Batch) -> Result<(), Problem> {
         let header = &batch.header;
-        self.note_free(header.base_offset);
-        let is_sequel =
-            self.vanished.contains_key(&header.producer_id) && !self.sequels.contains_key(&header.producer_id);
-        if is_sequel {
-            let sequel = match batch.end_transaction_marker()? {
-                Some(marker) if !marker.committed => Sequel::Abort,
-                None if header.is_control() => Sequel::EmptyMarker,
-                Some(_) | None => Sequel::Other,
-            };
-            self.sequels.insert(header.producer_id, (header.base_offset, sequel));
+        self.has_gap |= self.proof.end < header.base_offset;
+        let is_sequel = self.silent.remove(&header.producer_id);
+        if let Some(&first) = self.unsure.get(&header.producer_id).filter(|_| is_sequel) {
+            // Kafka's cleaner can remove a marker's record, and keep its header.
+            if header.is_control() && header.record_count == 0 {
+                return Err(Problem::MissedMarker(first));
+            }
+            if !self.has_gap {
+                self.unsure.remove(&header.producer_id);
+            }
         }
         if is_sequel || header.is_control() || batch.records()?.flatten().any(|record| record.value.is_none()) {
             self.proof.needed.push((header.base_offset, header.record_count));
         }
         self.proof.end = header.next_offset();
         Ok(())
-    }
-
-    fn note_free(&mut self, below: Offset) {
-        let wanted = self.vanished.len().saturating_sub(self.free.len());
-        self.free.extend((self.proof.end.0..below.0).take(wanted).map(Offset));
     }
 
     /// Step 2, as far as both logs are read.
@@ -249,9 +253,9 @@ impl Audit {
                     .twins
                     .front()
                     .filter(|twin| twin.header.base_offset == header.base_offset);
-                let open = self.vanished.get(&header.producer_id);
-                if twin.is_some() && open.is_some_and(|open| open.first_offset < header.next_offset()) {
-                    self.vanished.remove(&header.producer_id);
+                let first = self.unsure.get(&header.producer_id);
+                if twin.is_some() && first.is_some_and(|first| *first < header.next_offset()) {
+                    self.unsure.remove(&header.producer_id);
                 }
                 self.orphans.note(batch, twin)?;
             }
@@ -259,35 +263,5 @@ impl Audit {
         }
         self.own_at = self.own_at.max(self.source.start);
         Ok((self.own_at < self.log.end).then_some(AuditStep::Own(self.own_at)))
-    }
-
-    /// A vanished transaction may have lost its marker, and its producer's next commit would then cover it. It was aborted,
-    /// or all its records were replaced. Either way the source shows none of them, so an abort here gives the same records.
-    fn abort_vanished(&mut self) -> Result<(), Problem> {
-        let last = (
-            self.proof.end,
-            if self.ends_in_gap {
-                Sequel::EmptyMarker
-            } else {
-                Sequel::Other
-            },
-        );
-        let vanished = std::mem::take(&mut self.vanished).into_values();
-        let mut vanished: Vec<_> = vanished
-            .map(|open| (self.sequels.get(&open.producer_id).copied().unwrap_or(last), open))
-            .collect();
-        vanished.sort_by_key(|((offset, _), _)| *offset);
-        for ((limit, sequel), open) in vanished {
-            let has_gap = self.free.first().is_some_and(|free| *free < limit);
-            if sequel == Sequel::EmptyMarker || (sequel == Sequel::Other && has_gap) {
-                let free = self.free.get(self.proof.aborts.len()).filter(|free| **free < limit);
-                let offset = *free.ok_or(Problem::MissedMarker(open.first_offset))?;
-                self.proof.aborts.push((offset, open));
-            }
-        }
-        for (_, open) in &self.proof.aborts {
-            self.orphans.end_transaction(open.producer_id, false);
-        }
-        Ok(())
     }
 }

@@ -51,7 +51,16 @@ fn end(words: &str) -> Offset {
 }
 
 /// What `own` appends. The source is `before` for this many fetches of one batch, and then `after`.
-fn appended(own: &str, (before, mut fetches): (&str, usize), after: &str) -> Result<Vec<Batch>, Problem> {
+fn appended(own: &str, before: (&str, usize), after: &str) -> Result<Vec<Batch>, Problem> {
+    appended_with(own, before, after, Some(Offset(0)))
+}
+
+fn appended_with(
+    own: &str,
+    (before, mut fetches): (&str, usize),
+    after: &str,
+    horizon: Option<Offset>,
+) -> Result<Vec<Batch>, Problem> {
     let local = LocalLog {
         start: Offset(0),
         end: end(own),
@@ -67,10 +76,7 @@ fn appended(own: &str, (before, mut fetches): (&str, usize), after: &str) -> Res
         .min();
     let open = first.map(|first_offset| OpenTransaction {
         producer_id: PRODUCER,
-        producer_epoch: ProducerEpoch(0),
-        coordinator_epoch: -1,
         first_offset,
-        last_timestamp: TimestampMs(1),
     });
     let read = |words: &str, at| {
         from(words, at)
@@ -96,6 +102,7 @@ fn appended(own: &str, (before, mut fetches): (&str, usize), after: &str) -> Res
                     &read(source, at),
                 )?
             }
+            AuditStep::Horizon => audit.on_horizon(horizon)?,
             AuditStep::Proven(proof) => return proof.admit(&local, from(after, local.end)),
         };
     }
@@ -145,21 +152,34 @@ fn a_key_that_would_stay_is_found() {
 }
 
 #[test]
-fn the_next_commit_never_covers_a_transaction_whose_marker_is_gone() {
-    for source in [
-        "_ _ +b COMMIT",
-        "_ _ +a COMMIT",
-        "_ _ _ COMMIT a",
-        "_ _ EMPTIED",
-        "_ _ b",
-    ] {
-        let expected = log(&source.replacen("_ _", "_ ABORT", 1));
-        assert_eq!(appended("+a", ("", 0), source), Ok(expected), "{source}");
+fn a_transaction_gets_only_a_marker_that_is_proven_to_be_its_own() {
+    let missed = Err(Problem::MissedMarker(Offset(0)));
+    let with = |source, horizon: Option<i64>| appended_with("+a", ("", 0), source, horizon.map(Offset));
+    for source in ["_ _ +b COMMIT a", "_ _ _ COMMIT a", "_ _ ABORT", "_ _ b", "_ b _"] {
+        assert_eq!(with(source, Some(1)), Ok(from(source, Offset(1))), "{source}");
+        assert_eq!(with(source, Some(2)), missed, "{source}");
+        assert_eq!(with(source, None), missed, "{source}");
     }
-    assert_eq!(
-        appended("+a", ("", 0), "_ EMPTIED +b COMMIT"),
-        Err(Problem::MissedMarker(Offset(0)))
-    );
+    for source in ["+a _ COMMIT", "_ COMMIT _ a", "_ +b _ COMMIT a"] {
+        assert_eq!(with(source, None), Ok(from(source, Offset(1))), "{source}");
+    }
+    for source in ["_ _ EMPTIED", "_ EMPTIED +b COMMIT"] {
+        assert_eq!(with(source, Some(0)), missed, "{source}");
+    }
+}
+
+#[test]
+fn a_log_that_catches_up_leaves_an_open_transaction_to_the_next_answer() {
+    for (words, source_end, expected) in [
+        ("+a COMMIT b +c", 9, "+a COMMIT b"),
+        ("+a COMMIT b +c", 4, "+a COMMIT b +c"),
+        ("+a COMMIT b", 9, "+a COMMIT b"),
+        ("a +b", 9, "a +b"),
+    ] {
+        let mut batches = log(words);
+        crate::accept::end_at_marker(&mut batches, Offset(source_end));
+        assert_eq!(batches, log(expected));
+    }
 }
 
 #[test]

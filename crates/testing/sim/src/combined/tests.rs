@@ -33,8 +33,8 @@ fn seeds_that_found_faults_keep_the_promises() {
     start_log();
     // An undeleted replica forgot its high watermark, while its log didn't.
     // In 2471, a rescue didn't search two brokers that came back while it began.
-    // In 2554, a mirror's former leader kept a batch where the new one had written a marker.
-    // In 450, a standby keeps a removed offset, because the source has the table only in its tier.
+    // In 2554, a mirror wrote a marker that its source never had.
+    // In 450, a standby kept a removed offset, because the source had the table only in its tier.
     for seed in [122, 450, 1613, 2471, 2554] {
         assert_kept(seed, &run(Scenario::combined(seed), 60));
     }

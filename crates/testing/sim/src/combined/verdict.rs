@@ -8,7 +8,7 @@ use types::ErrorCode;
 use super::course::{Course, TOPICS};
 use crate::clients::values_of;
 use crate::features::Feature;
-use crate::mirror::{Actor, B, Crew, LATE, Outcome, Written, ensure, records_of};
+use crate::mirror::{Actor, Crew, LATE, Outcome, Written, ensure};
 use crate::queues::{self, Conduct};
 use crate::schemas::Phase;
 use crate::transactions::Place;
@@ -90,13 +90,6 @@ impl Course<'_, '_> {
                     batch.filter(|it| it.header.base_offset == offset && it.header.record_count > 0 && !is_deleted)
                 {
                     let is_visible = written.is_visible(&batch);
-                    // MIR-3: a mirror aborts an open transaction whose records compaction has removed on the source.
-                    // Its marker takes the offset of a removed batch.
-                    let is_replaced =
-                        || batch.header.is_control() || records_of(&batch).iter().all(|it| written.is_replaced(it));
-                    if self.home == B && !is_visible && written.is_compacted() && is_replaced() {
-                        continue;
-                    }
                     ensure(*outcome.get_or_insert(is_visible) == is_visible, "TXN-1", || {
                         format!("{transaction:?} has another outcome in {place:?}: {:?}", batch.header)
                     })?;

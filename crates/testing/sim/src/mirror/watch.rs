@@ -243,24 +243,6 @@ impl Sites<'_> {
                 && kept.iter().all(|record| records_of(original).contains(record))
         };
         let original = written.batches(copy.header.base_offset).next();
-        // The mirror aborts a transaction itself if the source has removed all its records.
-        let is_abort = matches!(copy.end_transaction_marker(), Ok(Some(marker)) if !marker.committed);
-        if written.is_compacted() && is_abort && original.as_ref() != Some(copy) {
-            let own = written
-                .batches(Offset::ZERO)
-                .filter(|it| it.header.producer_id == copy.header.producer_id);
-            let own: Vec<Batch> = own.take_while(|it| it.header.base_offset < from).collect();
-            let mut open = own.iter().rev().take_while(|it| !it.header.is_control());
-            let is_gone = open.all(|it| {
-                !written.is_visible(it)
-                    || records_of(it)
-                        .iter()
-                        .all(|record| record.value.is_none() || written.is_replaced(record))
-            });
-            return ensure(is_gone, "MIR-3", || {
-                format!("the mirror has aborted live records with {copy:?}")
-            });
-        }
         ensure(
             original
                 .as_ref()
@@ -276,7 +258,11 @@ impl Sites<'_> {
         let passed = written.batches(from.max(self.watch.start(source.0, source.1)));
         for batch in passed.take_while(|batch| batch.header.base_offset <= copy.header.base_offset) {
             for record in records_of(&batch).iter().filter(|record| !kept.contains(record)) {
-                let is_removed = written.is_compacted() && (!written.is_visible(&batch) || written.is_replaced(record));
+                let is_removed = if batch.header.is_control() {
+                    written.0.may_remove_tombstones(written.1)
+                } else {
+                    written.is_compacted() && (!written.is_visible(&batch) || written.is_replaced(record))
+                };
                 ensure(is_removed, "MIR-1", || {
                     format!("the mirror of {place:?} lacks {record:?}")
                 })?;

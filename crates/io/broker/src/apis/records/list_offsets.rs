@@ -10,6 +10,7 @@ use partition::IsolationLevel;
 use replicas::{KafkaError, ListOffsetsTarget, ListedOffset, SearchLimit};
 use tokio::time::Instant;
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs};
+use wire::HORIZON_TAG;
 use wire::messages::list_offsets_request::ListOffsetsPartition;
 use wire::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
@@ -39,6 +40,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         since: Instant::now(),
         timeout: (body.timeout_ms > 0).then(|| timeout(body.timeout_ms)),
     };
+    let wants_horizon = body.unknown_tagged_fields.contains_key(&HORIZON_TAG);
     let mut seen = HashSet::new();
     let mut twice = HashSet::new();
     for topic in &body.topics {
@@ -67,6 +69,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 }
             });
             answers.extend(join_all(lookups).await);
+        }
+        if wants_horizon {
+            for answer in answers.iter_mut().filter(|answer| answer.error_code == 0) {
+                add_horizon(&broker, topic.name.0.as_str(), answer);
+            }
         }
         let answer = ListOffsetsTopicResponse::default()
             .with_name(topic.name)
@@ -133,6 +140,18 @@ async fn find(
     let target = target(asked.timestamp, version)?;
     let listed = broker.reader.list_offset(&partition, target, isolation, epoch, limit);
     listed.await.map_err(|error| error.code())
+}
+
+fn add_horizon(broker: &BrokerContext, topic: &str, answer: &mut ListOffsetsPartitionResponse) {
+    let index = PartitionIndex(answer.partition_index);
+    let partition = broker.replicas.partition_by_name(topic, index).ok();
+    match partition.and_then(|partition| partition.horizon_for_mirrors()) {
+        Some(horizon) => {
+            let value = horizon.0.to_be_bytes().to_vec();
+            answer.unknown_tagged_fields.insert(HORIZON_TAG, value.into());
+        }
+        None => answer.error_code = ErrorCode::NotLeaderOrFollower.code(),
+    }
 }
 
 fn target(timestamp: i64, version: i16) -> Result<ListOffsetsTarget, ErrorCode> {

@@ -45,7 +45,7 @@ fn copy_back_deletes_a_key_whose_tombstone_is_gone() {
 }
 
 #[test]
-fn a_record_whose_abort_marker_is_gone_stays_aborted() {
+fn a_transaction_whose_marker_is_gone_stays_open_and_fails_the_partition() {
     let (old, new) = mirrored_users();
     let producer = old.begin(USERS, "carol-aborted");
     new.catch_up();
@@ -61,10 +61,10 @@ fn a_record_whose_abort_marker_is_gone_stays_aborted() {
     old.erase(USERS, "x");
     old.erase(USERS, "x");
     new.run("mirror resume old");
-    new.run(STOP);
-    let values = new.read(USERS).into_iter().map(|seen| seen.value);
-    assert_eq!(
-        Vec::from_iter(values.filter(|value| value != "tick")),
-        ["alice", "bob", "carol"]
+    new.comes_to_say(
+        "mirror describe old",
+        "missed the marker of the transaction at offset 2",
     );
+    new.run("mirror stop old --force --yes");
+    new.comes_to_have(USERS, "0:alice 1:bob");
 }
