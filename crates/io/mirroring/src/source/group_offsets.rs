@@ -31,7 +31,7 @@ const SHARE_GROUPS_AT_ONCE: usize = 20;
 const CONNECTIONS_MAX: usize = 16;
 const GROUPS_PER_CONNECTION_MIN: usize = 50;
 const LAST_VERSION_WITH_ONE_GROUP: i16 = 7;
-const LAST_VERSION_WITH_NAMES: i16 = 9;
+pub(super) const LAST_VERSION_WITH_NAMES: i16 = 9;
 /// The memory for the offsets of one round on one broker. Each counts as `OFFSET_BYTES` and its metadata.
 const BYTES_MAX: usize = 256 << 20;
 const OFFSET_BYTES: usize = 128;
@@ -45,6 +45,8 @@ pub(crate) struct ProvenGroup {
     pub(crate) group: SourceGroup,
     /// The coordinator's view of the topics, after its answer. It leaves out the offsets of deleted and hidden topics.
     pub(crate) metadata: Arc<SourceMetadata>,
+    /// The coordinator's `host:port`.
+    pub(crate) address: String,
 }
 
 /// A partition's index, error code, offset and metadata, in any version of OffsetFetch.
@@ -116,15 +118,19 @@ impl Source {
             .values()
             .map(|address| async move {
                 let groups = reading.groups_at(address, groups).await?;
-                Ok::<_, Refusal>((groups, Arc::new(self.metadata_at(address, topics).await?)))
+                Ok::<_, Refusal>((address, groups, Arc::new(self.metadata_at(address, topics).await?)))
             })
             .collect();
         let (mut all, mut doubted) = (BTreeMap::new(), BTreeSet::new());
-        for (mut groups, metadata) in try_join_all(calls).await? {
+        for (address, mut groups, metadata) in try_join_all(calls).await? {
             groups.retain(|_, group| group.error != Some(ErrorCode::NotCoordinator));
             for (id, group) in groups {
-                let metadata = Arc::clone(&metadata);
-                if group.error.is_some() || all.insert(id.clone(), ProvenGroup { group, metadata }).is_some() {
+                let proven = ProvenGroup {
+                    group,
+                    metadata: Arc::clone(&metadata),
+                    address: address.clone(),
+                };
+                if proven.group.error.is_some() || all.insert(id.clone(), proven).is_some() {
                     doubted.insert(id);
                 }
             }

@@ -6,6 +6,7 @@ mod group_offsets;
 mod group_settings;
 mod offsets;
 mod reads;
+mod saved_offsets;
 mod security;
 mod topics;
 

@@ -5,16 +5,18 @@
 //!
 //! A source that has lost its disks confirms the absence, too, and its tiered partitions may still follow. So one of its
 //! disks must still have the last record that the group has read in some partition. That record is older than the commit,
-//! and a later one at its offset would be a divergence. A loss of some disks may show only in other partitions, so none
-//! of the mirror's may have diverged.
+//! and a later one at its offset would be a divergence. Or the coordinator must have saved the offset for an undo, which it
+//! does only for a client's change. A loss of some disks may show only in other partitions, so none of the mirror's may
+//! have diverged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use coordinator::record::SaveCause;
 use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, is_changed_here};
 use coordinator::{HeldOffset, OffsetToCopy};
 use futures::future::join_all;
-use metadata::proto::{MirrorPartition, MirrorSeverity};
+use metadata::proto::{MirrorPartition, MirrorSeverity, SavedOffset};
 use mirror::{GroupGap, Problem, SourceLeader};
 use types::{ErrorCode, Offset, TopicIdPartition, TopicPartition};
 
@@ -32,6 +34,14 @@ pub(super) struct Surplus<'a> {
     /// Those of one group follow each other.
     offsets: Vec<HeldOffset>,
     gaps: BTreeMap<String, GroupGap>,
+}
+
+/// Where the source has the offsets that may still go.
+#[derive(Debug, Default)]
+struct Confirmed {
+    leaders: BTreeMap<TopicPartition, SourceLeader>,
+    /// The address of each group's coordinator.
+    coordinators: BTreeMap<String, String>,
 }
 
 impl<'a> Surplus<'a> {
@@ -83,8 +93,8 @@ impl<'a> Surplus<'a> {
             |held| GroupGap::Lagging(held.partition.clone()),
         );
         if !self.is_empty() {
-            let leaders = self.confirm(source).await;
-            self.demand_old_record(source, &leaders).await;
+            let confirmed = self.confirm(source).await;
+            self.demand_old_record(source, confirmed).await;
         }
         if !self.is_empty() {
             self.rule_out_loss(mirror).await;
@@ -142,8 +152,8 @@ impl<'a> Surplus<'a> {
         }
     }
 
-    /// Returns the leaders of the partitions whose offsets may still go.
-    async fn confirm(&mut self, source: &Source) -> BTreeMap<TopicPartition, SourceLeader> {
+    /// Keeps the offsets whose absence their coordinator doesn't confirm.
+    async fn confirm(&mut self, source: &Source) -> Confirmed {
         let (mut groups, mut topics) = (BTreeMap::new(), BTreeSet::new());
         for held in &self.offsets {
             let kind = if held.is_share {
@@ -159,7 +169,7 @@ impl<'a> Surplus<'a> {
             Ok(proven) => proven,
             Err(refusal) => {
                 self.keep_unless(|_| false, |_| GroupGap::Refused(refusal.code));
-                return BTreeMap::new();
+                return Confirmed::default();
             }
         };
         let leader_if_removed = |held: &HeldOffset| {
@@ -174,13 +184,17 @@ impl<'a> Surplus<'a> {
             |held| leader_if_removed(held).is_some(),
             |held| GroupGap::OnlyHere(held.partition.clone()),
         );
-        self.offsets.iter().filter_map(leader_if_removed).collect()
+        Confirmed {
+            leaders: self.offsets.iter().filter_map(leader_if_removed).collect(),
+            coordinators: proven.into_iter().map(|(id, found)| (id, found.address)).collect(),
+        }
     }
 
     /// Keeps a group's offsets unless the record before one of them is on a disk of the source. An offset at the start of
     /// its log has no such record. It may go with the others, or alone if the log's start is on a disk.
-    async fn demand_old_record(&mut self, source: &Source, leaders: &BTreeMap<TopicPartition, SourceLeader>) {
-        let extents = source.extents(leaders).await;
+    /// An offset that the source has saved for an undo needs no record.
+    async fn demand_old_record(&mut self, source: &Source, mut confirmed: Confirmed) {
+        let extents = source.extents(&confirmed.leaders).await;
         let (mut proven, mut doubted, mut unanswered) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for held in &self.offsets {
             let groups = match extents.get(&held.partition) {
@@ -196,10 +210,49 @@ impl<'a> Surplus<'a> {
             |held| !unanswered.contains(&held.group_id),
             |held| GroupGap::Lagging(held.partition.clone()),
         );
+        doubted.retain(|id| !proven.contains(id));
+        confirmed.coordinators.retain(|id, _| doubted.contains(id.as_str()));
+        let saved = self.find_saved(source, confirmed.coordinators).await;
         self.keep_unless(
-            |held| proven.contains(&held.group_id) || !doubted.contains(&held.group_id),
+            |held| {
+                let partitions = saved.get(&held.group_id);
+                !doubted.contains(&held.group_id) || partitions.is_some_and(|it| it.contains(&held.partition))
+            },
             |held| GroupGap::OnlyHere(held.partition.clone()),
         );
+    }
+
+    /// The partitions in which a client has changed each group's offset on the source, after it had reached the copy.
+    async fn find_saved(
+        &self,
+        source: &Source,
+        coordinators: BTreeMap<String, String>,
+    ) -> BTreeMap<Arc<str>, BTreeSet<TopicPartition>> {
+        let groups = self.offsets.chunk_by(|left, right| left.group_id == right.group_id);
+        let groups: BTreeMap<&str, &[HeldOffset]> = groups
+            .filter_map(|held| Some((&*held.first()?.group_id, held)))
+            .collect();
+        let (image, mut found) = (self.mirrors.image(), BTreeMap::<_, BTreeSet<_>>::new());
+        let take = |id: &str, saved: &[SavedOffset]| {
+            let mut highest = BTreeMap::new();
+            for copy in saved
+                .iter()
+                .filter(|copy| copy.cause != SaveCause::TopicDeletion as i32)
+            {
+                let offset = highest.entry((&copy.topic_id, copy.partition)).or_insert(copy.offset);
+                *offset = copy.offset.max(*offset);
+            }
+            for held in groups.get(id).copied().unwrap_or_default() {
+                let topic = image.mirror_topic(held.topic.id);
+                let offset = topic.and_then(|it| highest.get(&(&it.source_topic_id, held.partition.partition.0)));
+                if offset >= Some(&held.offset.0) {
+                    let partitions = found.entry(Arc::clone(&held.group_id)).or_default();
+                    partitions.insert(held.partition.clone());
+                }
+            }
+        };
+        source.saved_offsets(coordinators, take).await;
+        found
     }
 
     /// Keeps all offsets if the source lacks mirrored records, or if a partition can't tell that yet.

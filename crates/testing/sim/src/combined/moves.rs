@@ -7,20 +7,13 @@ use types::Offset;
 
 use super::course::{Course, MEMBERS};
 use crate::features::Feature;
-use crate::mirror::{A, B, Operator, Outcome, Sites, ensure};
+use crate::mirror::{A, B, Operator, Outcome, ensure};
 use crate::queues::Conduct;
 use crate::transactions::Place;
 use crate::world::LOOK_EVERY_MS;
 
 /// A group without consumers, whose offsets the operator resets.
 const PAUSED: &str = "paused";
-
-/// Whether the source's leader of the table has the records before `offset` only in its tier.
-fn is_only_tiered(sites: &Sites<'_>, offset: Offset) -> bool {
-    let (id, views) = (sites.id(A, Place::Table), sites.worlds[A].views());
-    let mut replicas = views.iter().filter_map(|view| view.replicas.get(&id?));
-    replicas.any(|it| it.is_leader && it.first_offset < it.log_start && offset <= it.log_start)
-}
 
 impl Course<'_, '_> {
     pub(super) fn start_mirror(&mut self) -> Outcome {
@@ -63,11 +56,22 @@ impl Course<'_, '_> {
         let end = self.sites.end(A, Place::Table);
         self.reset(Place::Input, Offset::ZERO)?;
         self.reset(Place::Table, end)?;
-        self.check_group(end, Some(end))?;
+        self.check_group(Some(end))?;
+        // A source with these records only in its tier looks like one that has lost its disks, and the offset with them.
+        if self
+            .sites
+            .replicas(A, Place::Table)
+            .any(|it| it.tiered_end > Offset::ZERO)
+        {
+            self.sites
+                .wait("LIVE", "the group's records leave the disks", |sites| {
+                    sites.replicas(A, Place::Table).all(|it| it.log_start >= end)
+                })?;
+        }
         self.reset(Place::Table, Offset(-1))?;
         self.stir();
         self.note_action(Place::Table, Feature::Undo);
-        self.check_group(end, None)
+        self.check_group(None)
     }
 
     fn reset(&mut self, place: Place, offset: Offset) -> Outcome {
@@ -76,10 +80,7 @@ impl Course<'_, '_> {
     }
 
     /// MIR-5: once `mirror check --group` says yes without a remark on the group, the standby has the source's offset.
-    ///
-    /// A source that has the record before `reset_to` only in its tier looks like one that has lost its disks. The mirror then
-    /// keeps the offset and reports it, and the operator deletes the group, as the report advises.
-    fn check_group(&mut self, reset_to: Offset, expected: Option<Offset>) -> Outcome {
+    fn check_group(&mut self, expected: Option<Offset>) -> Outcome {
         let Some(operator) = &mut self.operator else {
             return Ok(());
         };
@@ -90,14 +91,8 @@ impl Course<'_, '_> {
                 return Ok(None);
             };
             let mut remarks = reply.findings.iter().filter(|it| it.subject.contains(PAUSED));
-            let Some(remark) = remarks.find(|it| it.text.contains(Place::Table.topic())) else {
-                return Ok(reply.is_done.then_some(reply));
-            };
-            if expected.is_none() && remark.text.contains("the source shows none") && is_only_tiered(sites, reset_to) {
-                sites.count(B, "group deleted on the standby");
-                sites.perform(B, |mut actor| async move { actor.delete_group(PAUSED).await })?;
-            }
-            Ok(None)
+            let has_remark = remarks.any(|it| it.text.contains(Place::Table.topic()));
+            Ok((reply.is_done && !has_remark).then_some(reply))
         })?;
         let found = self.sites.perform(
             B,

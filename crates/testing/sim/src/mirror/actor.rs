@@ -17,8 +17,8 @@ use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, Offset
 use wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{
-    DeleteGroupsRequest, DeleteTopicsRequest, EndTxnRequest, FetchRequest, GroupId, InitProducerIdRequest,
-    ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, TopicName, TransactionalId,
+    DeleteTopicsRequest, EndTxnRequest, FetchRequest, GroupId, InitProducerIdRequest, ListOffsetsRequest,
+    OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, TopicName, TransactionalId,
 };
 
 use super::journal::{Journal, Response, Transaction};
@@ -270,21 +270,6 @@ impl Actor {
         let commits = journal.commits(self.site, group, place);
         commits.acked = Some(offset);
         commits.rewinding.extend(self.router.has_repeated.then_some(offset));
-    }
-
-    /// Deletes a group that has no members.
-    pub(crate) async fn delete_group(&mut self, group: &'static str) {
-        let request = DeleteGroupsRequest::default().with_groups_names(vec![GroupId(group.into())]);
-        let sent = self.router.ask(Target::OtherGroup(group), 2, &request, |it| {
-            // The reply to an earlier attempt may have been lost.
-            match it.results.first()?.error_code {
-                code if code == ErrorCode::GroupIdNotFound.code() => Some(0),
-                code => Some(code),
-            }
-        });
-        if let Err(code) = sent.await {
-            self.odd("MIR-5", format!("the deletion of {group} was refused with {code}"));
-        }
     }
 
     /// Fetches a group's offset, without a check.
