@@ -91,9 +91,15 @@ impl Problem {
         let subject = format!("partition {topic}-{partition}");
         if !self.is_failure() {
             let is_unchecked = !matches!(self, Self::Local(_));
+            let hint = if *self == Self::Refused(ErrorCode::KafkaStorageError) {
+                "if this lasts, check the source's disks and tiered storage. The mirror skips no gap there: to give up \
+                 lost records, delete them on the source"
+            } else {
+                ""
+            };
             return MirrorFinding {
                 is_unchecked,
-                ..waiting(subject, self, "")
+                ..waiting(subject, self, hint)
             };
         }
         let which = format!("{mirror} --topics '{}'", regex::escape(topic));

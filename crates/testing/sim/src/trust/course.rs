@@ -53,13 +53,11 @@ impl Plan {
         let parts = dice.random_range(0..3);
         let restore = Restore::ALL.choose(dice).copied().filter(|_| parts != 0);
         let moving = Move::ALL.choose(dice).copied().filter(|_| parts != 1);
-        // A mirror can't truncate records that only the bucket has, or read across a gap.
-        let may_tier = !moving.is_some_and(Move::returns);
         Self {
             restore,
             moving,
-            restores_first: may_tier && restore != Some(Restore::LostManifest) && dice.random_bool(0.5),
-            is_tiered: may_tier && dice.random_ratio(1, 4),
+            restores_first: dice.random_bool(0.5),
+            is_tiered: dice.random_ratio(1, 4),
             is_rough: true,
         }
     }

@@ -1,14 +1,17 @@
 //! The clients move from A to B by the steps of docs/guide/migrate.md, beside a mishap.
 
+use std::collections::BTreeMap;
+
 use metadata::proto::mirror_call::Call;
 use metadata::proto::{
     CheckMirror, ConfigureMirror, MirrorReply, MirrorSetting, MirrorSeverity, NoArguments, StartMirror, StopMirror,
 };
-use types::{BrokerId, TimestampMs};
+use types::{BrokerId, Offset, TimestampMs};
 
 use super::course::Story;
 use super::ledger::{EVER, Share};
 use super::queue::WORKERS;
+use super::restores::mark;
 use super::traffic::{TOPIC_RESOURCE, Write};
 use crate::clients::{GROUP, TOPIC};
 use crate::dialer::Site;
@@ -98,6 +101,9 @@ impl Story<'_, '_> {
             self.start_one_topic(operator)?;
         }
         operator.insist(self.sites, &Call::Start(StartMirror::default()))?;
+        for (place, end) in self.ledger().gaps.clone() {
+            self.meet_gap(operator, place, end)?;
+        }
         self.stir(B)?;
         self.work()?;
         match mishap {
@@ -107,6 +113,22 @@ impl Story<'_, '_> {
             Move::EmptySource | Move::BlankSource => self.empty_source(operator, mishap),
             Move::Failback | Move::FailbackWithoutQueue => self.fail_over_and_back(operator, mishap),
         }
+    }
+
+    /// The source has lost the records below `end`. The mirror must wait there, and say why, until the operator deletes them.
+    fn meet_gap(&mut self, operator: &mut Operator, place: Place, end: Offset) -> Outcome {
+        self.sites.count(A, "source with a gap");
+        operator.see(self.sites, "TRUE", place, |it| {
+            it.problem.iter().any(|it| it.hint.contains("gap"))
+        })?;
+        let is_done = self.tempt(operator, &check(None))?;
+        let has_passed = self.sites.replicas(B, place).any(|it| it.log_end > Offset::ZERO);
+        ensure(!is_done && !has_passed, "TRUE", || {
+            format!("the mirror has passed the gap of {place:?} below {end}")
+        })?;
+        self.administer("DeleteRecords", |mut actor| async move {
+            actor.delete_records(place, end).await
+        })
     }
 
     /// Repeats a call and follows its advice, until it says yes.
@@ -284,10 +306,14 @@ impl Story<'_, '_> {
         {
             entry.share = Share::Delivered;
         }
+        self.exclude_groups(operator, WORKERS)
+    }
+
+    fn exclude_groups(&mut self, operator: &mut Operator, pattern: &str) -> Outcome {
         let mut call = ConfigureMirror::default();
         call.settings.push(MirrorSetting {
             key: "groups.exclude".to_owned(),
-            value: WORKERS.to_owned(),
+            value: pattern.to_owned(),
         });
         operator.insist(self.sites, &Call::Alter(call)).map(drop)
     }
@@ -298,6 +324,14 @@ impl Story<'_, '_> {
         self.read()?;
         self.check_all(forth)?;
         let due = self.stamp();
+        let common_end = |place| {
+            self.sites
+                .replicas(B, place)
+                .map(|it| it.log_end)
+                .max()
+                .unwrap_or_default()
+        };
+        let forks = BTreeMap::from([Place::Input, Place::Output].map(|place| (place, common_end(place))));
         self.sites.silence(A);
         // The groups get further on A than they will on B.
         for _ in 0..self.sites.draw(1..6) {
@@ -309,13 +343,27 @@ impl Story<'_, '_> {
         self.move_clients(B, "nothing was missing", due)?;
         self.boot(A);
         self.calm(A)?;
+        // In a rough run, the truncation races the upload.
+        if self.plan.is_tiered && !self.plan.is_rough {
+            self.sites
+                .wait("LIVE", "the records that B lacks are tiered", |sites| {
+                    mark(sites, A, Place::Input).is_some_and(|it| Offset(it.tiered_end) > forks[&Place::Input])
+                })?;
+        }
         let back = &mut Operator::create(self.sites, B, A)?;
         if mishap == Move::FailbackWithoutQueue {
             self.exclude_queue(back)?;
         }
         self.stir(A)?;
-        back.repeat(self.sites, ("LIVE", "the truncation"), truncate)?;
+        let old = self.sites.id(A, Place::Input);
+        back.repeat(self.sites, ("LIVE", "the truncation"), |back, sites| {
+            truncate(back, sites, &forks)
+        })?;
         if mishap == Move::FailbackWithoutQueue {
+            // The operator has deleted the topic, and with it the share group's old state.
+            if self.sites.id(A, Place::Input) != old {
+                self.exclude_groups(back, "")?;
+            }
             self.get_yes(back, &stop(false))?;
             self.move_clients(A, "the stop has succeeded", EVER)?;
         } else if self.one_in(2) {
@@ -331,8 +379,8 @@ impl Story<'_, '_> {
     }
 }
 
-/// One attempt at `start --truncate`. `Some` if all partitions follow.
-fn truncate(operator: &mut Operator, sites: &mut Sites<'_>) -> Outcome<Option<()>> {
+/// One attempt at `start --truncate`. `Some` if all partitions follow. `forks` has the offsets from which the logs differ.
+fn truncate(operator: &mut Operator, sites: &mut Sites<'_>, forks: &BTreeMap<Place, Offset>) -> Outcome<Option<()>> {
     let partitions = operator.describe(sites)?;
     if partitions.iter().filter(|it| it.is_following).count() == Place::ALL.len() {
         return Ok(Some(()));
@@ -349,9 +397,33 @@ fn truncate(operator: &mut Operator, sites: &mut Sites<'_>) -> Outcome<Option<()
             ..StartMirror::default()
         })
     };
-    if let Some(plan) = operator.call(sites, start(true, Vec::new()))? {
-        follow_advice(sites, operator.site, &plan)?;
-        operator.call(sites, start(false, plan.cuts))?;
+    let Some(plan) = operator.call(sites, start(true, Vec::new()))? else {
+        return Ok(None);
+    };
+    follow_advice(sites, operator.site, &plan)?;
+    let reply = operator.call(sites, start(false, plan.cuts))?;
+    // A mirror can't set tiered records aside. It must refuse only those, and drop none of them.
+    let mut is_refused = false;
+    for (&place, &fork) in forks {
+        let subject = format!("partition {TOPIC}-{}", place.index());
+        let mut findings = plan.findings.iter().filter(|it| it.subject == subject);
+        if !findings.any(|it| it.severity() == MirrorSeverity::Blocking && it.hint.contains("topic delete")) {
+            continue;
+        }
+        sites.worlds[A].look()?;
+        let tiered_end = mark(sites, A, place).map(|it| Offset(it.tiered_end));
+        let is_kept = sites
+            .replicas(A, place)
+            .all(|it| !it.is_leader || Some(it.log_end) >= tiered_end);
+        let is_done = reply.as_ref().is_some_and(|it| it.is_done);
+        ensure(tiered_end > Some(fork) && is_kept && !is_done, "TRUE", || {
+            format!("{place:?} differs from {fork} on, is tiered below {tiered_end:?}, and gets {reply:?}")
+        })?;
+        is_refused = true;
+    }
+    if is_refused {
+        sites.count(A, "refused truncation of tiered records");
+        sites.delete_topic(A, Place::Input)?;
     }
     Ok(None)
 }

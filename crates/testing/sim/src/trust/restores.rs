@@ -72,7 +72,7 @@ impl Restore {
 }
 
 /// A partition's mark, if it has pieces.
-fn mark(sites: &Sites<'_>, site: Site, place: Place) -> Option<Arc<TierMark>> {
+pub(super) fn mark(sites: &Sites<'_>, site: Site, place: Place) -> Option<Arc<TierMark>> {
     let mark = sites.image(site).partition(sites.id(site, place)?)?.tier.clone();
     mark.filter(|it| !it.manifest.is_empty())
 }
@@ -256,7 +256,8 @@ impl Story<'_, '_> {
         let mark = mark(self.sites, site, place).unwrap_or_default();
         self.world(site).trusting.judged_from = None;
         self.world(site).tiering.store.lock().objects.remove(&mark.manifest);
-        let loses_spare = self.one_in(2);
+        // A later mirror must meet a gap.
+        let loses_spare = (self.plan.restores_first && self.plan.moving.is_some()) || self.one_in(2);
         if let Some(spare) = spare_name(&mark.manifest).filter(|_| loses_spare) {
             self.world(site).tiering.store.lock().objects.remove(&spare);
         }

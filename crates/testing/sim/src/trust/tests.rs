@@ -5,8 +5,8 @@ use bugs::Bug;
 use super::course::{Plan, follow};
 use super::moves::Move;
 use super::restores::Restore;
-use crate::run::run;
-use crate::tests::{assert_found, run_one_seed_twice, run_seeds};
+use crate::run::{run, run_with};
+use crate::tests::{assert_found, assert_kept, run_one_seed_twice, run_seeds};
 use crate::world::Scenario;
 
 #[test]
@@ -34,6 +34,35 @@ fn a_standby_keeps_the_offsets_that_its_source_has_lost() {
     for seed in [31, 59] {
         assert_eq!(run(Scenario::with_trust(seed), 1).violation, None);
     }
+}
+
+#[test]
+fn a_failback_refuses_to_truncate_tiered_records_and_copies_them_anew() {
+    let report = run_with(Scenario::with_trust(1), 60, |world| {
+        let plan = Plan {
+            moving: Some(Move::Failback),
+            is_tiered: true,
+            ..Plan::default()
+        };
+        follow(world, plan)
+    });
+    assert_kept(1, &report);
+    assert!(report.faults.contains_key("refused truncation of tiered records"));
+}
+
+#[test]
+fn a_mirror_waits_at_its_sources_gap_until_the_operator_deletes_it() {
+    let report = run_with(Scenario::with_trust(1), 60, |world| {
+        let plan = Plan {
+            restore: Some(Restore::LostManifest),
+            moving: Some(Move::Plain),
+            restores_first: true,
+            ..Plan::default()
+        };
+        follow(world, plan)
+    });
+    assert_kept(1, &report);
+    assert!(report.faults.contains_key("source with a gap"));
 }
 
 /// Each test runs one mishap on the smallest clusters. The run must break TRUE with the bug, and pass without it.
