@@ -52,7 +52,9 @@ pub use log::{
     TruncateOutcome,
 };
 pub use log::{CleaningBacklog, HorizonWrite, LastPage, LogSummary, RetentionPoint, SummaryTask};
-pub use log::{MergedProducers, OpenMerge, ProducersMerge, RecallTask, StoreTask, StoredProducers};
+pub use log::{
+    MergedProducers, OpenMerge, PageTask, ProducersMerge, ProducersPage, RecallTask, StoreTask, StoredProducers,
+};
 pub use log::{Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair};
 pub use log_config::{CompactionConfig, LogConfig, Retention};
 pub use log_error::LogError;

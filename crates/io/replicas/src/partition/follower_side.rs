@@ -197,6 +197,8 @@ impl Partition {
         let mut state = self.lock();
         state.check_follow(FollowId(answer.follow_id))?;
         let noted = state.log.note_lost_below(Offset(answer.lost_below));
+        // A leader of release 0.5 accepts a follower that lacks producer states, and has no more to send.
+        let noted = noted.and_then(|()| state.log.on_producers_adopted(None));
         noted.inspect_err(|error| self.report_fault(error))?;
         let log_end = state.log.log_end_offset();
         let horizon = inherited_horizon(state.log.removal_horizon(), log_end, Offset(answer.removal_horizon));

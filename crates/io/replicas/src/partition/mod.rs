@@ -15,6 +15,7 @@ mod cleaning;
 mod damage;
 #[cfg(test)]
 mod damage_tests;
+mod deleted_producers;
 mod deletion;
 mod flush;
 mod follower_side;

@@ -133,11 +133,13 @@ impl Partition {
     }
 
     /// The caller holds the writer lock.
-    fn replay_producers(&self, state: &mut StateGuard<'_>, error: &LogError) -> Result<(), LogError> {
+    pub(super) fn replay_producers(&self, state: &mut StateGuard<'_>, error: &LogError) -> Result<(), LogError> {
         if state.retired {
             return Ok(());
         }
         logging::warn!(%error, "replaying the producer states, because a file of them is damaged");
+        // A follower's next request asks for the states of deleted batches (PID-9).
+        state.end_follow();
         self.on_disk(|| state.log.replay_all_producers(self.shared.clock.now()))
     }
 
@@ -147,7 +149,7 @@ impl Partition {
     }
 
     /// A stored producer has expired if its last write was at this time or earlier.
-    fn producers_expired_until(&self) -> TimestampMs {
+    pub(super) fn producers_expired_until(&self) -> TimestampMs {
         let expiration_ms = self.shared.producer_id_expiration_ms.load(Relaxed);
         TimestampMs(self.shared.clock.time().agreed.0.saturating_sub(expiration_ms))
     }

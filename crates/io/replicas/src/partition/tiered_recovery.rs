@@ -65,7 +65,8 @@ impl Partition {
         let _writer = self.writer_or_offline()?;
         let mut state = self.recovering(epoch)?;
         self.start_anew(&mut state, offset)?;
-        let adopted = state.log.adopt_producers(producers, self.shared.clock.now());
+        state.log.adopt_producers(producers, self.shared.clock.now());
+        let adopted = state.log.on_producers_adopted(None);
         Ok(adopted.inspect_err(|error| self.report_fault(error))?)
     }
 

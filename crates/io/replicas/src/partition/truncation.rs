@@ -8,7 +8,7 @@
 use metadata::Mirroring;
 use partition::truncation_target;
 use rpc::proto::{FollowRestart, FollowTruncate};
-use storage::TruncateOutcome;
+use storage::{LogError, TruncateOutcome};
 use types::{EpochEnd, FollowId, LeaderEpoch, Offset};
 
 use super::follower_side::PushError;
@@ -113,8 +113,7 @@ impl Partition {
             new_log_start_offset = %log_start, reason,
             "truncating the whole log, continuing at the leader's log start offset");
         let cut = self.start_anew(&mut state, log_start)?;
-        let adopted = state.log.adopt_producers(&answer.producers, self.shared.clock.now());
-        adopted.inspect_err(|error| self.report_fault(error))?;
+        state.log.adopt_producers(&answer.producers, self.shared.clock.now());
         state.end_follow();
         Ok(cut)
     }
@@ -128,16 +127,21 @@ impl Partition {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
         state.check_follow(follow_id)?;
-        self.start_anew(&mut state, base_offset)
+        let truncated = state.log.start_at_batch(base_offset, self.shared.clock.now());
+        self.after_start(&mut state, truncated)
     }
 
     pub(super) fn start_anew(&self, state: &mut State, offset: Offset) -> Result<Cut, PushError> {
         let truncated = state.log.truncate_fully_and_start_at(offset, self.shared.clock.now());
+        self.after_start(state, truncated)
+    }
+
+    fn after_start(&self, state: &mut State, truncated: Result<TruncateOutcome, LogError>) -> Result<Cut, PushError> {
         let truncated = truncated.inspect_err(|error| self.report_fault(error))?;
         let next = self.shared.image.load().next_producer_id();
         state.log.may_have_forgotten_producers_below(next);
         if let Role::Follower(follower) = &mut state.role {
-            follower.high_watermark = offset;
+            follower.high_watermark = truncated.log_end_offset;
         }
         Ok(self.after_cut(state, truncated))
     }
@@ -169,7 +173,7 @@ impl State {
         self.unclean_epoch > last_epoch
     }
 
-    fn end_follow(&mut self) {
+    pub(super) fn end_follow(&mut self) {
         if let Role::Follower(follower) = &mut self.role {
             follower.follow = None;
         }

@@ -7,6 +7,7 @@ mod cached_file;
 mod checked_read;
 mod compaction;
 mod damage;
+mod deleted_producers;
 mod derived;
 mod durability;
 mod epoch_cache;
@@ -59,7 +60,9 @@ pub use repair::{Remains, RepairStep, RepairedSegment, SegmentRepair};
 pub use retention::{DeletionTask, RetentionPoint, Retired};
 pub use segment_ages::AgeCheck;
 pub use segments::SegmentInfo;
-pub use stored_producers::{MergedProducers, OpenMerge, ProducersMerge, RecallTask, StoreTask, StoredProducers};
+pub use stored_producers::{
+    MergedProducers, OpenMerge, PageTask, ProducersMerge, ProducersPage, RecallTask, StoreTask, StoredProducers,
+};
 pub use summary::{LogSummary, SummaryTask};
 pub use tail_budget::TailBudget;
 pub use timestamps::TimeLookup;

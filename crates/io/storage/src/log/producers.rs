@@ -8,9 +8,12 @@
 //! which transaction markers are uncommitted (LSO-2). If a snapshot is damaged, it is removed and the previous snapshot is
 //! loaded instead.
 //!
-//! A snapshot has only the producers in memory. `stored_producers` has the others.
+//! A snapshot has only the producers in memory. `stored_producers` has the others. `deleted_producers` keeps the states
+//! that no replay can restore.
 //!
 //! A replay that meets damaged batches leaves incomplete states. They get no snapshot, and are replayed after the repair.
+
+use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use partition::producer_state::{CompletedTransaction, ProducerStates, decode_snapshot, encode_snapshot};
@@ -21,6 +24,7 @@ use types::{Offset, ProducerId, TimestampMs};
 use crate::atomic_file::read_file;
 use crate::file_names::SNAPSHOT;
 use crate::log::Log;
+use crate::log::deleted_producers::FIRST_ID;
 use crate::log::read_outcome::ReadRequest;
 use crate::log::snapshots::{Snapshots, snapshot_offsets};
 use crate::log::stored_producers::{StoreTask, StoredFiles};
@@ -60,6 +64,8 @@ pub(crate) struct LogProducers {
     incomplete_from: Option<Offset>,
     /// The first offset of the transactions that were open at damage. Their markers may be among the damaged batches.
     undecided_from: Option<Offset>,
+    /// The producers from this id on lack their deleted batches (`deleted_producers`).
+    pub(super) lacking_from: Option<ProducerId>,
 }
 
 impl LogProducers {
@@ -88,6 +94,7 @@ impl LogProducers {
     /// empty batch, and the damage may have ended transactions or continued sequences.
     fn forget_all(&mut self, files: &LogFiles) -> Result<(), LogError> {
         self.states.forget_all();
+        self.lacking_from = Some(FIRST_ID);
         self.forget_stored(files)
     }
 
@@ -176,9 +183,11 @@ impl LogProducers {
         self.snapshot_bytes = self.snapshot_bytes.max(applied_bytes);
     }
 
-    /// Removes all states and snapshots.
-    pub(crate) fn clear(&mut self, files: &LogFiles) -> Result<(), LogError> {
+    /// Removes all states and snapshots, for a log that continues at `start`.
+    pub(crate) fn clear(&mut self, files: &LogFiles, start: Offset) -> Result<(), LogError> {
         self.states.clear();
+        self.lacking_from = (start > Offset::ZERO).then_some(FIRST_ID);
+        self.snapshot_bytes = self.applied_bytes;
         self.unreplicated = UnreplicatedTransactions::default();
         (self.incomplete_from, self.undecided_from) = (None, None);
         self.high_watermark = Offset::ZERO;
@@ -199,26 +208,54 @@ impl LogProducers {
         self.snapshot_bytes = self.applied_bytes;
         // All offsets below the first segment are committed, because a segment is deleted only if all its records are
         // committed.
-        let committed = self.high_watermark.max(first_base_offset);
+        let (committed, at_most) = (
+            self.high_watermark.max(first_base_offset),
+            at_most.max(first_base_offset),
+        );
         let names = files.names()?;
-        if !self.stored.list(files, &names)? {
-            return self.clear_files(files).map(|()| None);
-        }
         let offsets = snapshot_offsets(&names);
         self.snapshots.set(offsets.clone());
+        if !self.stored.list(files, &names)? {
+            self.clear_files(files)?;
+            self.lacking_from = (first_base_offset > Offset::ZERO).then_some(FIRST_ID);
+            return Ok(None);
+        }
+        let usable = first_base_offset..=at_most;
+        let mut loaded = self.load_newest(files, &offsets, usable, committed, now)?;
+        if loaded.is_none() && first_base_offset > Offset::ZERO {
+            loaded = self.load_from_later(files, &offsets, first_base_offset, now)?;
+        }
         if offsets.last().is_some_and(|newest| *newest > at_most) {
             self.snapshots.remove(files, |offset| offset > at_most)?;
             // Other batches may take these offsets, so no later start may find the snapshots again.
             ignore_passing(files.sync_names())?;
         }
         self.stored.truncate(files, at_most)?;
-        for offset in offsets.into_iter().rev().filter(|offset| *offset <= at_most) {
+        if self.lacking_from.is_some() || (loaded.is_none() && first_base_offset > Offset::ZERO) {
+            self.lacking_from = Some(FIRST_ID);
+        }
+        if loaded.is_none() {
+            // The stored states are outdated if a producer's later batches were in deleted segments.
+            self.forget_stored(files)?;
+        }
+        Ok(loaded)
+    }
+
+    /// `within` starts at the first segment. The deleted ones may have ended an older snapshot's transactions, and
+    /// continued its sequences.
+    fn load_newest(
+        &mut self,
+        files: &LogFiles,
+        offsets: &[Offset],
+        within: RangeInclusive<Offset>,
+        committed: Offset,
+        now: TimestampMs,
+    ) -> Result<Option<Offset>, LogError> {
+        for offset in offsets.iter().copied().rev().filter(|offset| within.contains(offset)) {
             let path = files.path(offset, SNAPSHOT);
             let content = read_file(files.fs(), &path).during("read", &path)?.unwrap_or_default();
             match decode_snapshot(&content) {
                 Ok(entries) if !is_snapshot_usable(&entries, offset, committed) => {}
-                // The deleted segments may have ended this snapshot's transactions, and continued its sequences.
-                Ok(_) if offset < first_base_offset => break,
                 Ok(entries) => {
                     self.states.load(entries, now);
                     return Ok(Some(offset));
@@ -229,8 +266,7 @@ impl LogProducers {
                 }
             }
         }
-        // The stored states are outdated if a producer's later batches were in deleted segments.
-        self.forget_stored(files).map(|()| None)
+        Ok(None)
     }
 }
 
@@ -266,25 +302,12 @@ impl Log {
         self.producers.unreplicated.on_high_watermark(high_watermark);
     }
 
-    /// Gives an empty log the producer states of the records before its start. An empty or invalid `snapshot` is ignored,
-    /// as a damaged file would be.
-    ///
-    /// # Errors
-    /// `Storage` if the snapshot's file can't be written.
-    pub fn adopt_producers(&mut self, snapshot: &[u8], now: TimestampMs) -> Result<(), LogError> {
-        let Ok(entries) = decode_snapshot(snapshot) else {
-            return Ok(());
-        };
-        self.producers.states.load(entries, now);
-        ignore_passing(self.write_producer_snapshot())
-    }
-
     /// Writes a snapshot of the producer states at the log end offset.
     ///
     /// # Errors
     /// `Storage` if the file can't be written.
     pub fn write_producer_snapshot(&mut self) -> Result<(), LogError> {
-        if self.producers.are_incomplete() {
+        if self.producers.are_incomplete() || self.awaits_producers() {
             return Ok(());
         }
         let (current, producers) = (self.restart_offsets(self.recovery_point()), &mut self.producers);

@@ -17,7 +17,7 @@ use types::{Offset, TimestampMs};
 use crate::file_names::{DELETED, SEGMENT_FILES};
 use crate::log::Log;
 use crate::log_config::Retention;
-use crate::log_error::{LogError, StorageContext};
+use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 
 /// See RET-3.
@@ -204,7 +204,13 @@ impl Log {
             self.roll(now)?;
         }
         let (end, step) = (self.segments.end_of_closed(count - 1), count.min(STEP_SEGMENTS));
-        self.note_deletion_below(self.segments.end_of_closed(step - 1))?;
+        let kept_from = self.segments.end_of_closed(step - 1);
+        if self.recovery_point() <= kept_from {
+            // No flush has synced a snapshot that has these batches yet (PID-9).
+            let synced = ignore_passing(self.producers.sync_snapshot(&self.files, kept_from));
+            self.poisoning(synced)?;
+        }
+        self.note_deletion_below(kept_from)?;
         let segments = self.segments.remove_oldest(step);
         let bases: Vec<Offset> = segments.iter().map(|segment| segment.base_offset).collect();
         let renamed = self.retire_files(&bases);

@@ -146,6 +146,7 @@ impl Log {
             && !self.files.suspects().any()
             && self.aborted.is_empty()
             && self.producers.are_settled(end)
+            && !self.awaits_producers()
             && !self.has_stored_producers()
             && self.producers().len() <= PRODUCERS_MAX
             && closed.len() < SEGMENTS_MAX;

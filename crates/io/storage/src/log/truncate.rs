@@ -241,10 +241,28 @@ impl Log {
         now: TimestampMs,
     ) -> Result<TruncateOutcome, LogError> {
         self.check_not_poisoned()?;
-        self.change_for_good(|log| log.start_over(offset, now))
+        self.change_for_good(|log| log.start_over(offset, now, |log| log.producers.clear(&log.files, offset)))
     }
 
-    fn start_over(&mut self, offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
+    /// Continues at the base offset of the leader's batch that contains the log end offset. An empty log keeps its
+    /// producer states, because they are those before that batch.
+    ///
+    /// # Errors
+    /// As [`Log::truncate_fully_and_start_at`].
+    pub fn start_at_batch(&mut self, base_offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
+        if self.size_bytes() > 0 {
+            return self.truncate_fully_and_start_at(base_offset, now);
+        }
+        self.check_not_poisoned()?;
+        self.change_for_good(|log| log.start_over(base_offset, now, |log| ignore_passing(log.replace_snapshots())))
+    }
+
+    fn start_over(
+        &mut self,
+        offset: Offset,
+        now: TimestampMs,
+        set_producers: impl FnOnce(&mut Self) -> Result<(), LogError>,
+    ) -> Result<TruncateOutcome, LogError> {
         let flushes = Arc::clone(self.durability.flushes());
         let mut progress = flushes.exclusive();
         self.durability.begin_truncation(&mut progress);
@@ -267,7 +285,7 @@ impl Log {
         self.tail.clear(offset);
         self.epochs.clear();
         self.aborted.replace(Offset::ZERO..Offset(i64::MAX), &[]);
-        self.producers.clear(&self.files)?;
+        set_producers(self)?;
         self.write_epochs_durably(&mut progress.epochs_written)?;
         self.forget_pending_truncation()?;
         Ok(TruncateOutcome {

@@ -139,6 +139,19 @@ impl ProducerEntry {
             .find(|batch| batch.first_sequence() == first && batch.last_sequence == last)
     }
 
+    /// The state for a log that starts at `offset`, without an open transaction. `None` if all batches are later ones,
+    /// because an entry without batches would demand sequence 0.
+    #[must_use]
+    pub fn before(&self, offset: Offset) -> Option<Self> {
+        if self.batches().next().is_some_and(|first| first.last_offset >= offset) {
+            return None;
+        }
+        let mut earlier = self.clone();
+        earlier.current_txn_first_offset = None;
+        earlier.retain(|batch| batch.last_offset < offset);
+        Some(earlier)
+    }
+
     /// Like [`Self::push`]. The removed batch stays as an overtaken one if it is below `leader_epoch_start` (PID-8).
     pub(super) fn append(&mut self, batch: BatchMetadata, leader_epoch_start: Offset, now: TimestampMs) {
         if let Some(earlier) = &mut self.earlier {

@@ -11,6 +11,8 @@
 //! - PID-5: an unknown producer must start at sequence 0, unless its state may have been removed. Removal is ruled out
 //!   if two conditions hold. The producer id was allocated after this replica opened its log, and it is higher than
 //!   every id that the replica has removed. A marker alone doesn't make a producer's sequence known.
+//! - PID-9: a state outlasts the deletion of its batches, on every replica. A follower that lacks such states gets them
+//!   from the leader, before it gets records. So it has them before it joins the ISR.
 //!
 //! PID-5 is stricter than Kafka, which accepts any sequence from an unknown producer. In Kafka, a new leader may accept
 //! a producer's second batch while the first is still in flight to the unresponsive old leader. librdkafka then treats

@@ -1,7 +1,7 @@
 //! The states of all producers of one partition.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Bound, Range};
+use std::ops::{Bound, Range, RangeInclusive};
 
 use records::{BatchHeader, EndTransactionMarker};
 use types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
@@ -205,18 +205,46 @@ impl ProducerStates {
             ..Self::new()
         };
         for (id, Known { entry, seen, .. }) in &self.producers {
-            if entry.batches().next().is_some_and(|first| first.last_offset >= offset) {
-                // Its sequence at `offset` is unknown. An entry without batches would demand sequence 0.
-                continue;
+            if let Some(entry) = entry.before(offset) {
+                earlier.change(*id, *seen, |new| *new = entry);
             }
-            earlier.change(*id, *seen, |new| {
-                new.set_epoch(entry.producer_epoch);
-                (new.coordinator_epoch, new.last_timestamp) = (entry.coordinator_epoch, entry.last_timestamp);
-                let batches = entry.batches().filter(|batch| batch.last_offset < offset);
-                batches.for_each(|batch| new.push(*batch));
-            });
         }
         earlier
+    }
+
+    /// The id of the last of `count` producers from `first` on, if there are that many.
+    #[must_use]
+    pub fn last_of(&self, first: ProducerId, count: usize) -> Option<ProducerId> {
+        let (id, _) = self.producers.range(first..).nth(count.checked_sub(1)?)?;
+        Some(*id)
+    }
+
+    /// A copy with only these producers.
+    #[must_use]
+    pub fn part(&self, ids: RangeInclusive<ProducerId>) -> Self {
+        let mut part = Self {
+            shed: self.shed,
+            ..Self::new()
+        };
+        for (id, known) in self.producers.range(ids) {
+            part.change(*id, known.seen, |new| *new = known.entry.clone());
+        }
+        part
+    }
+
+    /// Adds what the leader's `entries` say of the batches below `log`, the offsets that this replica has (PID-9).
+    pub fn add_deleted(&mut self, entries: &[ProducerEntry], log: &Range<Offset>, now: TimestampMs) {
+        for entry in entries {
+            let Some(deleted) = entry.before(log.start) else {
+                continue;
+            };
+            match self.producers.get_mut(&entry.producer_id) {
+                Some(known) => known.entry.add_earlier(&deleted),
+                // This replica has had a later state, which is on disk or has expired.
+                None if entry.batches().any(|batch| log.contains(&batch.last_offset)) => {}
+                None => self.load(vec![deleted], now),
+            }
+        }
     }
 
     /// Forgets the batches at these offsets, because the log has lost them. A retry of one isn't a duplicate any more.

@@ -312,6 +312,7 @@ impl LaneTask {
             log_start_offset: log_start.0,
             removal_horizon: Some(removal_horizon.0),
             doubtful_from: request.doubtful_from.map(|offset| offset.0),
+            lacks_producers_from: partition.lacks_producers_from().map(|id| id.0),
         };
         send(tx, ToLeader::Follow(message)).await
     }

@@ -40,7 +40,8 @@ async fn deleted_into_a_batch(copied: usize) -> (Side, Side) {
 async fn a_follower_copies_a_log_that_starts_inside_a_batch() {
     for copied in 0..=3 {
         let (leader, follower) = deleted_into_a_batch(copied).await;
-        assert!(follower.follow(&leader).await <= 2);
+        // One request may restart the log, and one may fetch the states of deleted producers.
+        assert!(follower.follow(&leader).await <= 3);
         assert_eq!(follower.offsets(), (15, 30));
         // The copy serves the next one after a move and a kill.
         move_to_other_directory(&follower).await;

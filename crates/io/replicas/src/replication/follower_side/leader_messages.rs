@@ -79,6 +79,10 @@ impl LaneTask {
                 self.truncations.push(Truncation::Whole(answer));
                 Ok(())
             }
+            Some(FromLeader::Producers(answer)) => {
+                self.truncations.push(Truncation::Producers(answer));
+                Ok(())
+            }
             Some(FromLeader::Refused(refused)) => {
                 let Some(id) = self.by_follow.get(&FollowId(refused.follow_id)).copied() else {
                     return Ok(());

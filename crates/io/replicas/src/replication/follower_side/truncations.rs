@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use rpc::proto::{FollowRestart, FollowTruncate};
+use rpc::proto::{FollowProducers, FollowRestart, FollowTruncate};
 use tokio::time::{Instant, sleep_until};
 use types::FollowId;
 
@@ -33,6 +33,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(super) enum Truncation {
     End(FollowTruncate),
     Whole(FollowRestart),
+    /// The producer states of what was removed. They need syncs, too.
+    Producers(FollowProducers),
 }
 
 impl Truncation {
@@ -40,6 +42,7 @@ impl Truncation {
         FollowId(match self {
             Self::End(answer) => answer.follow_id,
             Self::Whole(answer) => answer.follow_id,
+            Self::Producers(answer) => answer.follow_id,
         })
     }
 
@@ -47,6 +50,7 @@ impl Truncation {
         match self {
             Self::End(answer) => partition.on_truncate(answer),
             Self::Whole(answer) => partition.on_restart(answer),
+            Self::Producers(answer) => partition.on_producers(answer),
         }
     }
 }

@@ -22,6 +22,12 @@ impl Follows {
         self.by_id.insert(follow, partition);
     }
 
+    pub(super) fn remove_partition(&mut self, id: TopicIdPartition) -> Option<FollowId> {
+        let follow = self.of_partition.remove(&id)?;
+        self.by_id.remove(&follow);
+        Some(follow)
+    }
+
     pub(super) fn remove(&mut self, follow: FollowId) -> Option<Arc<Partition>> {
         let partition = self.by_id.remove(&follow)?;
         if self.of_partition.get(&partition.id()) == Some(&follow) {

@@ -17,11 +17,13 @@ use rpc::proto::{
 };
 use rpc::{Link, PeerIdentity, ReplicationService};
 use tokio::time::timeout;
-use types::{BrokerEpoch, BrokerId, ErrorCode, FollowId, LeaderEpoch, Offset, TopicId, TopicIdPartition, Uuid};
+use types::{
+    BrokerEpoch, BrokerId, ErrorCode, FollowId, LeaderEpoch, Offset, ProducerId, TopicId, TopicIdPartition, Uuid,
+};
 
 use super::follower_stream::{FollowerStream, refused};
 use crate::manager::ReplicaManager;
-use crate::partition::{FollowReply, PushStream};
+use crate::partition::{FollowReply, Partition, PushStream};
 
 /// A follower must send its first message within this time.
 pub(super) const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
@@ -179,6 +181,9 @@ impl ReplicationServer {
             last_epoch: LeaderEpoch(follow.last_epoch),
             doubtful_from: follow.doubtful_from.map(Offset),
         };
+        if let Some(first) = follow.lacks_producers_from {
+            return self.send_producers(stream, partition, request, ProducerId(first));
+        }
         // Register the partition with the stream first. Once `on_follow` has accepted the follower's request, the
         // stream may be asked to send the partition's records at any moment.
         stream
@@ -213,6 +218,31 @@ impl ReplicationServer {
         };
         stream.follows.lock().remove(FollowId(follow_id));
         stream.reply(reply);
+    }
+
+    /// Replies with a page of producer states (PID-9). The stream serves the other partitions while it is read.
+    fn send_producers(
+        &self,
+        stream: &Arc<FollowerStream>,
+        partition: Arc<Partition>,
+        request: FollowRequest,
+        first: ProducerId,
+    ) {
+        // This request replaces the earlier one, like any other.
+        let earlier = stream.follows.lock().remove_partition(partition.id());
+        if let Some(follow_id) = earlier {
+            partition.on_unfollow(&**stream, follow_id);
+        }
+        let (stream, replicas, directory) = (Arc::clone(stream), Arc::clone(&self.replicas), partition.directory());
+        tokio::spawn(async move {
+            let reading = replicas
+                .reads_of(directory)
+                .run(move || partition.read_producers(&request, first));
+            let page = replicas.unless_offline(directory, reading).await.flatten();
+            let why = "this broker isn't the leader, or can't read its producer states";
+            let refusal = || refused(request.follow_id.0, ErrorCode::NotLeaderOrFollower, why);
+            stream.reply(page.map_or_else(refusal, ToFollower::Producers));
+        });
     }
 }
 

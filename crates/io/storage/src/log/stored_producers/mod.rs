@@ -15,11 +15,13 @@
 mod file;
 mod files;
 mod merge;
+mod page;
 mod recall;
 mod store;
 
 pub(crate) use file::is_producers_file;
 pub(crate) use files::StoredFiles;
 pub use merge::{MergedProducers, OpenMerge, ProducersMerge};
+pub use page::{PageTask, ProducersPage};
 pub use recall::RecallTask;
 pub use store::{StoreTask, StoredProducers};

@@ -1,6 +1,6 @@
 //! Finds a producer in the files, before the leader checks its batch (STORED-2).
 
-use partition::producer_state::{BATCHES_RETAINED, ProducerEntry, StoredProducer};
+use partition::producer_state::{BATCHES_RETAINED, ProducerEntry, StoredProducer, encode_snapshot};
 use types::{ProducerId, TimestampMs};
 
 use super::file::{Reader, StoredFile};
@@ -50,10 +50,13 @@ impl Log {
     /// `Storage` if the disk fails. The log then accepts no more changes.
     pub fn replay_all_producers(&mut self, now: TimestampMs) -> Result<(), LogError> {
         self.check_not_poisoned()?;
+        // No replay restores the deleted batches (PID-9).
+        let deleted = encode_snapshot(&self.producers().before(self.log_start_offset));
         self.producers.states_mut().forget_all();
         let cleared = self.producers.clear_files(&self.files);
         let replayed = cleared.and_then(|()| self.reload_producers(self.log_end_offset, now));
         self.poisoning(replayed)?;
+        self.adopt_producers(&deleted, now);
         ignore_passing(self.write_producer_snapshot())
     }
 }

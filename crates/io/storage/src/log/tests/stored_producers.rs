@@ -266,3 +266,68 @@ fn a_stored_batch_that_a_repair_skips_is_no_duplicate() {
     heal(&mut log, None);
     assert!((0..30).all(|id| is_retry(&mut log, id, 0) == (id != 20)));
 }
+
+/// Passes the leader's pages to a log that lacks them, at most `pages` of them.
+fn copy_producers(leader: &Log, follower: &mut Log, pages: usize) {
+    for _ in 0..pages {
+        let Some(first) = follower.lacks_producers_from() else {
+            return;
+        };
+        let page = leader.page_task(first).run(NEVER).unwrap();
+        follower.adopt_producers(&page.snapshot, NOW);
+        follower.on_producers_adopted(page.next).unwrap();
+    }
+}
+
+#[test]
+fn a_log_that_starts_anew_gets_all_producers_despite_restarts() {
+    let config = small_segments();
+    let (_, mut leader) = stored(&config);
+    (10..20).for_each(|id| write(&mut leader, id, 1));
+    (40..60).for_each(|id| write(&mut leader, id, 0));
+    let (disk, start) = (MemoryFileSystem::new(), leader.log_end_offset());
+    let mut log = open(&disk, &config, unclean(Offset::ZERO));
+    drop(log.truncate_fully_and_start_at(start, NOW).unwrap());
+    copy_producers(&leader, &mut log, 2);
+    store(&mut log, 5);
+    log.write_producer_snapshot().unwrap();
+    drop(log);
+    let mut log = open(&disk, &config, clean());
+    assert_eq!(log.lacks_producers_from(), Some(ProducerId(0)));
+    copy_producers(&leader, &mut log, 20);
+    drop(log);
+    disk.power_cut(1);
+    let mut log = open(&disk, &config, unclean(Offset::ZERO));
+    assert_eq!(log.lacks_producers_from(), None);
+    assert!((0..30).chain(40..60).all(|id| is_retry(&mut log, id, 0)));
+    assert!((10..20).all(|id| is_retry(&mut log, id, 1)));
+}
+
+/// The checkpointed recovery point is older than the deletion. Either no flush has followed, or several have.
+#[test]
+fn the_producers_of_deleted_segments_survive_a_power_cut() {
+    for (seed, later_segments) in (0..8).flat_map(|seed| [(seed, 0), (seed, 5)]) {
+        let (disk, config) = (MemoryFileSystem::new(), small_segments());
+        let mut log = open(&disk, &config, unclean(Offset::ZERO));
+        write(&mut log, 1, 0);
+        log.roll(NOW).unwrap();
+        for sequence in 0..later_segments {
+            write(&mut log, 2, sequence);
+            log.roll(NOW).unwrap();
+            log.on_high_watermark(log.log_end_offset());
+            log.flush_now().unwrap();
+        }
+        let deletion = log.advance_log_start(Offset(1), NOW).unwrap().deletion;
+        deletion.unwrap().run().unwrap();
+        // Otherwise the segment could return without its unsynced record, and the retry would be no duplicate.
+        Path::new(DIRECTORY)
+            .ancestors()
+            .for_each(|it| disk.sync_dir(it).unwrap());
+        drop(log);
+        for _ in 0..2 {
+            disk.power_cut(seed);
+            let mut log = open(&disk, &config, unclean(Offset::ZERO));
+            assert!(is_retry(&mut log, 1, 0), "seed {seed}, {later_segments} later segments");
+        }
+    }
+}
