@@ -12,6 +12,7 @@
 //! - LEAD-1: an acknowledgement counts only if it carries the id of that replica's current replication session.
 //! - ISR-2: a replica joins the ISR when its end offset has reached the high watermark *and* the start of this epoch.
 //!   Before that, its log may lack records that an earlier leader acknowledged (KAFKA-7128).
+//!   It must also have checkpointed the leader's log start offset, or it would serve deleted records as the next leader.
 //! - ISR-3: the leader proposes a replica for the ISR only if its broker is registered and unfenced. The registered
 //!   broker epoch must match the one in the replica's follow request (KIP-841, KIP-903).
 //! - ISR-5: a member with a full log directory leaves the ISR as soon as it lacks a record. Otherwise the member would
@@ -99,6 +100,8 @@ pub struct ReplicaProgress {
     has_matched: bool,
     /// The end offset that the follower has acknowledged. `None` until its log is known to match this leader's.
     pub end: Option<Offset>,
+    /// The log start offset that the follower has checkpointed.
+    pub log_start: Offset,
     /// The last time at which the follower had all of the leader's records.
     pub caught_up_at: TimestampMs,
     /// A past log end offset of the leader, with its time. A follower that reaches it was caught up at that time.
@@ -118,6 +121,7 @@ pub struct LeaderState {
     isr: Isr,
     /// Boxed, because the map reserves room for eleven values.
     remotes: BTreeMap<BrokerId, Box<ReplicaProgress>>,
+    log_start: Offset,
     log_end: Offset,
     acknowledgeable_end: Offset,
     high_watermark: Offset,
@@ -141,6 +145,7 @@ impl LeaderState {
             partition_epoch: start.partition_epoch,
             isr: Isr::Committed { members: start.isr },
             remotes: BTreeMap::new(),
+            log_start: Offset::ZERO,
             log_end: start.log_end_offset,
             acknowledgeable_end: start.acknowledgeable_end,
             high_watermark: start.high_watermark.min(start.log_end_offset),
@@ -164,6 +169,7 @@ impl LeaderState {
                 newest_follow: None,
                 has_matched: false,
                 end: None,
+                log_start: Offset::ZERO,
                 caught_up_at: now,
                 mark: (Offset(i64::MAX), now),
             }));
@@ -246,6 +252,18 @@ impl LeaderState {
     pub fn on_adding(&mut self, count: usize) -> LeaderEffects {
         self.adding = count;
         self.advance()
+    }
+
+    /// Notes the leader's log start offset (ISR-2).
+    pub fn on_log_start(&mut self, log_start: Offset) {
+        self.log_start = log_start;
+    }
+
+    /// Notes the log start offset that a follower has checkpointed (ISR-2).
+    pub fn on_follower_start(&mut self, replica: BrokerId, log_start: Offset) {
+        if let Some(remote) = self.remotes.get_mut(&replica) {
+            remote.log_start = log_start;
+        }
     }
 
     /// Handles a follower's acknowledgement. It is ignored unless it belongs to the current session (LEAD-1).
@@ -350,7 +368,8 @@ impl LeaderState {
         joins.into_iter().find_map(|id| self.propose_join(id, eligible))
     }
 
-    fn propose_join(
+    /// Proposes to add a replica to the ISR, if it may join (ISR-2, ISR-3).
+    pub fn propose_join(
         &mut self,
         replica: BrokerId,
         eligible: &dyn Fn(BrokerId) -> Option<BrokerEpoch>,
@@ -361,7 +380,8 @@ impl LeaderState {
         let remote = self.remotes.get(&replica)?;
         let end = remote.end?;
         let reached = remote.follow.is_some() && end >= self.high_watermark && end >= self.epoch_start;
-        if !reached || eligible(replica) != Some(remote.broker_epoch) {
+        let has_start = remote.log_start >= self.log_start.min(self.high_watermark);
+        if !reached || !has_start || eligible(replica) != Some(remote.broker_epoch) {
             return None;
         }
         let mut members = self.isr.committed().to_vec();

@@ -14,7 +14,7 @@
 //! An election outside the ISR and the ELR can still choose a replica that has missed a leadership. Its uncommitted batches may
 //! then be less compacted than those that the followers have committed at the same offsets.
 
-use types::{BrokerEpoch, BrokerId, EpochEnd, FollowId, LeaderEpoch, TimestampMs};
+use types::{BrokerEpoch, BrokerId, EpochEnd, FollowId, LeaderEpoch, Offset, TimestampMs};
 
 use super::{LeaderEffects, LeaderState};
 use crate::AdmissionRefusal;
@@ -75,6 +75,8 @@ impl LeaderState {
         }
         remote.broker_epoch = request.broker_epoch;
         remote.newest_follow = Some(request.follow_id);
+        // The follower may have another disk now.
+        remote.log_start = Offset::ZERO;
         let mut answer = reconcile(log, request);
         let shared_end = request.doubtful_from.unwrap_or(request.offset).min(self.epoch_start);
         let has_foreign_end = self.is_mirror

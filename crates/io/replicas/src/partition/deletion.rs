@@ -334,6 +334,14 @@ impl Partition {
 }
 
 impl State {
+    /// Tells a leader its log start offset, which a follower needs to join the ISR (ISR-2).
+    pub(super) fn note_log_start(&mut self) {
+        let log_start = self.log_start();
+        if let Role::Leader(leader) = &mut self.role {
+            leader.on_log_start(log_start);
+        }
+    }
+
     /// The log start offset that survives a kill and a power cut (DEL-2).
     pub(super) fn durable_log_start(&self) -> Offset {
         self.checkpointed_log_start.min(self.log.log_start_offset())

@@ -6,6 +6,7 @@ use std::time::Duration;
 use metadata::PartitionRegistration;
 use partition::{Acks, FollowRequest};
 use records::{Batch, BatchBuilder, NewRecord};
+use rpc::proto::Ack;
 use storage::testing::{MemoryFileSystem, Operation};
 use storage::{CompactionConfig, LogConfig, read_text};
 use tokio::time::{advance, sleep};
@@ -14,7 +15,7 @@ use types::{BrokerEpoch, BrokerId, FollowId, LeaderEpoch, PartitionEpoch, Partit
 use super::*;
 use crate::BlockingPool;
 use crate::partition::push_stream::NoStream;
-use crate::partition::{AckQueue, FollowReply, FollowTurn};
+use crate::partition::{AckQueue, FollowReply, FollowTurn, PushStream};
 use crate::testing::LoneReplicas;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -206,6 +207,58 @@ async fn an_empty_follower_at_the_leaders_log_end_copies_the_log_before_it_joins
     assert!(matches!(follow(2, Offset(0)), FollowReply::Appends { .. }));
     // A member of the ISR has deleted the same records, and its log end must not go back.
     assert!(matches!(follow(3, Offset(1)), FollowReply::Appends { .. }));
+}
+
+/// Makes broker 1 the leader of three replicas, with these members.
+fn lead_three(partition: &Partition, isr: &[i32]) {
+    let isr = isr.iter().copied().map(BrokerId).collect();
+    partition.apply_registration(&PartitionRegistration {
+        leader: Some(BrokerId(1)),
+        leader_epoch: LeaderEpoch(7),
+        partition_epoch: PartitionEpoch(7),
+        ..PartitionRegistration::new([1, 2, 3].map(BrokerId).into(), isr)
+    });
+}
+
+/// Broker 2 follows with the leader's one record, which it hasn't deleted.
+fn follow_without_deletion(partition: &Partition) -> Arc<dyn PushStream> {
+    let request = FollowRequest {
+        replica: BrokerId(2),
+        broker_epoch: BrokerEpoch(2),
+        follow_id: FollowId(1),
+        leader_epoch: LeaderEpoch(7),
+        offset: Offset(1),
+        acknowledgeable_end: Offset(1),
+        last_epoch: LeaderEpoch(0),
+        doubtful_from: None,
+    };
+    let stream: Arc<dyn PushStream> = Arc::new(NoStream);
+    let reply = partition.on_follow(&request, (Offset::ZERO, Some(Offset::ZERO)), Arc::clone(&stream), true);
+    assert!(matches!(reply, FollowReply::Appends { .. }), "{reply:?}");
+    stream
+}
+
+fn acknowledge(partition: &Partition, stream: &dyn PushStream, log_start_offset: i64) {
+    let ack = Ack {
+        follow_id: 1,
+        end: 1,
+        log_end: 1,
+        log_start_offset,
+    };
+    partition.on_ack(stream, &ack);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_joins_the_isr_only_with_the_leaders_log_start() {
+    let (_disk, _lone, partition) = leader().await;
+    lead_three(&partition, &[1]);
+    partition.delete_records(Offset(1)).unwrap();
+    let stream = follow_without_deletion(&partition);
+    partition.tick();
+    acknowledge(&partition, &*stream, 0);
+    assert!(!partition.counts(BrokerId(2)));
+    acknowledge(&partition, &*stream, 1);
+    assert!(partition.counts(BrokerId(2)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -172,6 +172,7 @@ impl<'a> StateGuard<'a> {
 
     fn publish(&mut self) {
         if std::mem::take(&mut self.changed) {
+            self.state.note_log_start();
             self.partition.count_producers(&mut self.state);
             self.partition.gauges.store(&self.state);
             self.partition.note_activity(&mut self.state);

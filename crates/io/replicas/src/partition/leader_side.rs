@@ -160,13 +160,8 @@ impl Partition {
             {
                 return FollowReply::Behind;
             }
-            let answered = leader.on_follow(
-                request,
-                &LogEpochs(&state.log),
-                &|id| self.shared.eligible(self.id, id),
-                now,
-            );
-            let (answer, effects) = match answered {
+            let eligible = |id| self.shared.eligible(self.id, id);
+            let (answer, mut effects) = match leader.on_follow(request, &LogEpochs(&state.log), &eligible, now) {
                 Ok(answered) => answered,
                 Err(refusal) => return FollowReply::Refused(refusal),
             };
@@ -197,6 +192,9 @@ impl Partition {
                     }
                 }
                 FollowAnswer::Append(offset) => {
+                    leader.on_follower_start(request.replica, log_start);
+                    let proposal = effects.isr_proposal;
+                    effects.isr_proposal = proposal.or_else(|| leader.propose_join(request.replica, &eligible));
                     // A vector would grow to four slots at once.
                     state.slots.reserve_exact(1);
                     state.slots.push(FollowSlot {
@@ -353,8 +351,10 @@ impl Partition {
                 freed += bytes;
             }
             slot.stream.freed(freed);
-            if log_start > slot.log_start {
+            // It goes back for a moment if the follower had to take a batch that begins below the log start offset.
+            if log_start != slot.log_start {
                 slot.log_start = log_start;
+                leader.on_follower_start(slot.replica, log_start);
                 self.log_starts.notify_waiters();
             }
             let ack = FollowerAck {
