@@ -13,7 +13,7 @@ use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
 use registry::Registry;
 use replicas::{
     BrokerSession, BrokerShared, Fault, FaultSink, ImageListener, LogManagerError, LogReader, MetadataPublisher,
-    ReplicationServer, SharedAddressWatch, StallWatch, report_isr_changes,
+    ReplicationServer, SharedAddressWatch, StallWatch, report_isr_changes, report_log_starts,
 };
 use rpc::{PointService, ReplicationService, ShareService, TransactionService};
 use tiering::{Points, Tier};
@@ -112,6 +112,7 @@ impl Broker {
         transaction_calls.start();
         let delays = identity.delays().clone();
         tokio::spawn(StallWatch::new(Arc::clone(&replicas), Arc::clone(network), delays, config).run());
+        tokio::spawn(report_log_starts(Arc::clone(&replicas), Arc::clone(&controllers)));
         tokio::spawn(report_isr_changes(
             Arc::clone(&replicas),
             Arc::clone(&controllers),

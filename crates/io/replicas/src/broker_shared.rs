@@ -20,7 +20,7 @@ use crate::metadata::{MetadataConfirmation, Peers, SessionLease, Witnesses};
 use crate::metrics::ReplicaMetrics;
 use crate::partition::Activity;
 use crate::refused_topics::RefusedTopics;
-use crate::replication::FollowerSigns;
+use crate::replication::{FollowerSigns, UnsharedStarts};
 use crate::sync_queue::SyncQueue;
 use crate::write_gate::WriteGate;
 
@@ -66,6 +66,8 @@ pub struct BrokerShared {
     pub proposals: mpsc::Sender<TopicIdPartition>,
     /// Set when an ISR proposal didn't fit into `proposals`. The ISR reporter then scans all partitions.
     pub proposals_overflowed: AtomicBool,
+    /// For [`crate::report_log_starts`].
+    pub(crate) unshared_starts: UnsharedStarts,
     /// For each data directory: the logs that wait for a commit or a sync.
     pub(crate) sync_queues: Vec<SyncQueue>,
     /// Files to delete after `file.delete.delay.ms`.
@@ -147,6 +149,7 @@ impl BrokerShared {
             any_recovery: AtomicBool::new(false),
             proposals,
             proposals_overflowed: AtomicBool::new(false),
+            unshared_starts: UnsharedStarts::default(),
             sync_queues: config.log_dirs.iter().map(|_| SyncQueue::default()).collect(),
             deletions,
             hurry: Notify::new(),

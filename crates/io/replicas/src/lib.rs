@@ -50,4 +50,4 @@ pub use partition::{
     ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange,
 };
 pub use partition::{Prefetch, RemoteRead, TierStatus};
-pub use replication::{ReplicaFetchers, ReplicationServer, StallWatch, report_isr_changes};
+pub use replication::{ReplicaFetchers, ReplicationServer, StallWatch, report_isr_changes, report_log_starts};

@@ -17,6 +17,9 @@ use crate::{
     RemoteRead, ReplicaManager,
 };
 
+/// The longest wait of ListOffsets for a log start offset that no election can lower (DEL-4). Clients then retry.
+const SHARING_WAIT: Duration = Duration::from_secs(3);
+
 /// Why a read failed.
 #[derive(Debug, Error)]
 pub enum LogReadError {
@@ -161,6 +164,10 @@ impl LogReader {
     ) -> Result<ListedOffset, LogReadError> {
         let pool = self.replicas.client_reads_of(partition.directory());
         let local = partition.list_offset(target, isolation, leader_epoch, pool).await?;
+        if let (ListOffsetsTarget::Earliest, Some((_, start, _))) = (target, local) {
+            let timeout = limit.timeout.map_or(SHARING_WAIT, |timeout| timeout.min(SHARING_WAIT));
+            partition.await_shared(start, limit.since + timeout).await?;
+        }
         match (target, local) {
             (ListOffsetsTarget::Earliest, Some((time, offset, LeaderEpoch::NONE))) => {
                 let epoch = self.known_epoch(partition, offset).unwrap_or(LeaderEpoch::NONE);

@@ -5,6 +5,7 @@
 //! - DEL-2: a replica reports a log start offset only after it is checkpointed. So DeleteRecords is answered only when
 //!   no kill and no power cut can bring the records back.
 //! - DEL-3: if a replica is fenced, the metadata gets the deletion before the response. Each new leader repeats it.
+//!   `shared_start` does the same for retention.
 
 use std::pin::pin;
 use std::sync::atomic::Ordering;
@@ -112,6 +113,7 @@ impl Partition {
                 self.shared.delete_later(retired.deletion);
             }
             self.checkpoint_log_start(state);
+            self.share_log_start(state);
             let wakes = Wakes {
                 marks: state.followers(),
                 ..Wakes::default()
@@ -322,6 +324,7 @@ impl Partition {
             let moved = state.log.log_start_offset() > before;
             let marks = if moved { state.followers() } else { Vec::new() };
             self.checkpoint_log_start(state);
+            self.share_log_start(state);
             self.shared.delete_later(retired.deletion);
             Wakes {
                 marks,

@@ -3,7 +3,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::PartitionRegistration;
+use metadata::levels::Level;
+use metadata::{PartitionRegistration, proto};
 use partition::{Acks, FollowRequest};
 use records::{Batch, BatchBuilder, NewRecord};
 use rpc::proto::Ack;
@@ -259,6 +260,31 @@ async fn a_follower_joins_the_isr_only_with_the_leaders_log_start() {
     assert!(!partition.counts(BrokerId(2)));
     acknowledge(&partition, &*stream, 1);
     assert!(partition.counts(BrokerId(2)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_log_start_is_listed_once_the_isr_has_it_and_then_needs_no_metadata() {
+    let (_disk, lone, partition) = leader().await;
+    let level = proto::ClusterLevel {
+        level: Level::ELECTIONS.0,
+    };
+    let offset = lone.shared.image.load().offset();
+    lone.publisher.publish(offset, &[level.into()]).await.unwrap();
+    lead_three(&partition, &[1, 2]);
+    let stream = follow_without_deletion(&partition);
+    partition.delete_records(Offset(1)).unwrap();
+    assert!(
+        partition
+            .await_shared(Offset(1), Instant::now() + SECOND)
+            .await
+            .is_err()
+    );
+    assert_eq!(partition.unshared_start().map(|it| it.log_start_offset), Some(1));
+    let listing = partition.await_shared(Offset(1), Instant::now() + SECOND);
+    let (listed, ()) = tokio::join!(listing, async { acknowledge(&partition, &*stream, 1) });
+    listed.unwrap();
+    partition.on_unfollow(&*stream, FollowId(1));
+    assert_eq!(partition.unshared_start(), None);
 }
 
 #[tokio::test(start_paused = true)]

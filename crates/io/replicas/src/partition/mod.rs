@@ -41,6 +41,7 @@ mod relocation;
 mod role;
 #[cfg(test)]
 mod role_tests;
+mod shared_start;
 #[cfg(test)]
 mod slow_disk_tests;
 mod stall;

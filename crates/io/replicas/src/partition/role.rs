@@ -183,6 +183,7 @@ impl Partition {
         logging::debug!(partition = %self.name(), epoch = %registration.leader_epoch,
             log_end_offset = %state.log.log_end_offset(), "became leader");
         state.role = Role::Leader(Box::new(leader));
+        self.share_log_start(state);
         wakes.merge(state.settle(effects));
         (wakes, RoleChange::Leads { newly: true })
     }

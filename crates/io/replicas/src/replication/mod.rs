@@ -21,6 +21,6 @@ mod move_throttle;
 mod throttle;
 
 pub use follower_side::ReplicaFetchers;
-pub(crate) use leader_side::FollowerSigns;
-pub use leader_side::{ReplicationServer, StallWatch, report_isr_changes};
+pub(crate) use leader_side::{FollowerSigns, UnsharedStarts};
+pub use leader_side::{ReplicationServer, StallWatch, report_isr_changes, report_log_starts};
 pub(crate) use throttle::{Throttle, Throttles};

@@ -9,8 +9,11 @@ mod isr_reporter;
 mod ready_queue;
 mod server;
 mod stall_watch;
+mod start_reporter;
 
 pub(crate) use follower_signs::FollowerSigns;
 pub use isr_reporter::report_isr_changes;
 pub use server::ReplicationServer;
 pub use stall_watch::StallWatch;
+pub(crate) use start_reporter::UnsharedStarts;
+pub use start_reporter::report_log_starts;
