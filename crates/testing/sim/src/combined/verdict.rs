@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use types::ErrorCode;
+use types::{ErrorCode, Offset};
 
 use super::course::{Course, TOPICS};
 use crate::clients::values_of;
@@ -99,14 +99,12 @@ impl Course<'_, '_> {
         Ok(())
     }
 
-    /// IDEM: no record is stored twice. A new replica can't recognise the retry of a deleted one.
+    /// IDEM: no record is stored twice.
     fn judge_duplicates(&self) -> Outcome {
         for place in Place::ALL {
             let (written, mut values) = (self.written(place)?, BTreeSet::new());
-            let kept = written
-                .batches(written.0.deletable(written.1))
-                .filter(|it| !it.header.is_control());
-            for (offset, value) in kept.flat_map(|batch| values_of(&batch.bytes)) {
+            let produced = written.batches(Offset::ZERO).filter(|it| !it.header.is_control());
+            for (offset, value) in produced.flat_map(|batch| values_of(&batch.bytes)) {
                 ensure(value.is_empty() || values.insert(value), "IDEM", || {
                     format!("the record at {offset} of {place:?} is a duplicate")
                 })?;

@@ -86,9 +86,7 @@ impl Ledger {
             let number = self.identify(record);
             let number = number.ok_or_else(|| format!("no producer has sent {record:?}"))?;
             let is_elsewhere = self.sent[number].offset.is_some_and(|at| at != *offset);
-            if known.at.get(offset).is_some_and(|expected| *expected != number)
-                || (is_elsewhere && !self.may_be_deleted(number, *offset))
-            {
+            if known.at.get(offset).is_some_and(|expected| *expected != number) || is_elsewhere {
                 return Err(format!("{record:?} is at a wrong offset: {:?}", self.sent[number]));
             }
             if self.stage(number) != Stage::Uncommitted {

@@ -51,6 +51,8 @@ pub(super) struct KnownLog {
     pub(super) by_key: BTreeMap<Bytes, Vec<Number>>,
     /// The highest log start offset of any replica so far. Proofs cover the records below it.
     pub(super) start: Offset,
+    /// The highest log start offset that ListOffsets has returned.
+    pub(super) listed_start: Offset,
 }
 
 impl KnownLog {
@@ -141,14 +143,11 @@ impl Ledger {
             let why = format!("{} has had the records {known} and {number} at {offset}", self.name(id));
             return Err(Violation::new("ACK", why));
         }
-        // A new replica can't recognise the retry of a batch that was deleted before the replica was made.
-        if let Some(earlier) = earlier.filter(|earlier| *earlier != offset)
-            && !self.may_be_deleted(number, earlier.min(offset))
-        {
+        if let Some(earlier) = earlier.filter(|earlier| *earlier != offset) {
             let why = format!("{} has record {number} at {earlier} and at {offset}", self.name(id));
             return Err(Violation::new("ACK", why));
         }
-        self.sent[number].offset = earlier.max(Some(offset));
+        self.sent[number].offset = Some(offset);
         Ok(())
     }
 

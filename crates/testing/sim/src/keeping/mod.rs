@@ -19,6 +19,8 @@ mod copies;
 mod course;
 mod damage;
 #[cfg(test)]
+mod deletion_tests;
+#[cfg(test)]
 mod election_tests;
 mod identities;
 mod idle;

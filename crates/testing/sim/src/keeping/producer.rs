@@ -149,7 +149,7 @@ impl Producer {
     }
 
     /// Builds a batch, and enters its records in the ledger. Returns the number of the first one.
-    fn build(&mut self, id: TopicIdPartition, changes: &[Change]) -> (usize, Option<Bytes>) {
+    pub(super) fn build(&mut self, id: TopicIdPartition, changes: &[Change]) -> (usize, Option<Bytes>) {
         let mut ledger = self.ledger.lock();
         if self.transactional_id.is_some() && self.transaction.is_none() {
             self.transaction = Some(ledger.transactions.len());

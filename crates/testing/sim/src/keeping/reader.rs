@@ -3,22 +3,24 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use metadata::levels::Level;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use records::{BatchError, Tail, batches};
-use types::{ErrorCode, Offset, TimestampMs, TopicIdPartition};
+use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicIdPartition};
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::{FetchRequest, ListOffsetsRequest, TopicName};
 
-use super::ledger::{Fetched, Searched, SharedLedger};
+use super::ledger::{Fetched, Ledger, Searched, SharedLedger};
 use crate::clients::{Client, Clients};
 use crate::fabric::NodeId;
 
 const ANSWER: Duration = Duration::from_millis(500);
 const FETCH_VERSION: i16 = 16;
 const LIST_VERSION: i16 = 7;
+const EARLIEST: TimestampMs = TimestampMs(-2);
 
 #[derive(Debug)]
 pub(super) struct Reader {
@@ -39,8 +41,9 @@ impl Reader {
         while !self.client.clients.stopping() {
             if let Some((id, from)) = self.any_offset() {
                 let leader = self.ledger.lock().leader(id);
-                match self.client.dice.random_range(0..8) {
+                match self.client.dice.random_range(0..9) {
                     0 => self.search(id, from).await,
+                    8 => _ = self.list_start(id).await,
                     drawn => {
                         let node = leader.filter(|_| drawn < 4).unwrap_or(self.client.any_broker());
                         self.fetch(node, id, from, drawn != 1).await;
@@ -151,17 +154,56 @@ impl Reader {
         let ledger = self.ledger.lock();
         let (_, number) = ledger.logs.get(&id)?.at.range(near..).next()?;
         let timestamp = ledger.sent[*number].timestamp;
-        let partition = ListOffsetsPartition::default()
-            .with_partition_index(id.partition.0)
-            .with_timestamp(timestamp.0);
-        let topic = ListOffsetsTopic::default()
-            .with_name(TopicName(ledger.topic_name(id).to_owned().into()))
-            .with_partitions(vec![partition]);
-        let request = ListOffsetsRequest::default()
-            .with_replica_id((-1).into())
-            .with_topics(vec![topic]);
+        let request = listing(&ledger, id, timestamp, LeaderEpoch::NONE);
         Some((ledger.leader(id)?, timestamp, request))
     }
+
+    /// Checks DEL-4: the log start offset that the newest leader lists never goes back. Returns whether it has listed one.
+    pub(super) async fn list_start(&mut self, id: TopicIdPartition) -> bool {
+        let asked = {
+            let ledger = self.ledger.lock();
+            let image = ledger.image.as_ref().filter(|image| image.level() >= Level::ELECTIONS);
+            image.and_then(|image| {
+                let known = image.partition(id)?;
+                let request = listing(&ledger, id, EARLIEST, known.leader_epoch);
+                Some((known.leader?.0, request, ledger.logs.get(&id)?.listed_start))
+            })
+        };
+        let Some((leader, request, earlier)) = asked else {
+            self.client.back_off().await;
+            return false;
+        };
+        let response = self.client.call(leader, LIST_VERSION, &request, ANSWER).await.ok();
+        let found = response.as_ref().and_then(|it| it.topics.first()?.partitions.first());
+        let mut ledger = self.ledger.lock();
+        let Some(found) = found.filter(|found| found.error_code == 0 && !ledger.proofs.may_be_gone(id.topic_id)) else {
+            return false;
+        };
+        let start = Offset(found.offset);
+        if start < earlier {
+            let why = format!(
+                "{} has started at {earlier}, and starts at {start} on node {leader}",
+                ledger.name(id)
+            );
+            self.client.clients.history.odd("DEL-4", why);
+        }
+        let known = ledger.logs.entry(id).or_default();
+        known.listed_start = known.listed_start.max(start);
+        true
+    }
+}
+
+fn listing(ledger: &Ledger, id: TopicIdPartition, timestamp: TimestampMs, epoch: LeaderEpoch) -> ListOffsetsRequest {
+    let partition = ListOffsetsPartition::default()
+        .with_partition_index(id.partition.0)
+        .with_current_leader_epoch(epoch.0)
+        .with_timestamp(timestamp.0);
+    let topic = ListOffsetsTopic::default()
+        .with_name(TopicName(ledger.topic_name(id).to_owned().into()))
+        .with_partitions(vec![partition]);
+    ListOffsetsRequest::default()
+        .with_replica_id((-1).into())
+        .with_topics(vec![topic])
 }
 
 /// Checks the batches and drops the records of aborted transactions, as Java's consumer does.

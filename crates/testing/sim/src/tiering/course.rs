@@ -147,7 +147,7 @@ impl World {
     fn check_duplicates(&self) -> Outcome {
         let mut values = BTreeSet::new();
         for place in Place::ALL {
-            let batches = self.written(place).batches(self.deletable(self.id_of(place)));
+            let batches = self.written(place).batches(Offset::ZERO);
             let produced = batches.filter(|batch| !batch.header.is_control());
             for (offset, value) in produced.flat_map(|batch| values_of(&batch.bytes)) {
                 ensure(value.is_empty() || values.insert(value), "IDEM", || {
