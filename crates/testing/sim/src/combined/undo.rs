@@ -245,6 +245,7 @@ impl Course<'_, '_> {
     fn read_rescued(&mut self, place: Place) -> Outcome {
         let (site, written, mut leader) = (self.home, self.written(place)?, None);
         let (start, end) = (written.0.deletable(written.1), written.0.end(written.1));
+        let deleted = self.sites.worlds[site].invariants.deleted_below(written.1);
         self.sites.wait("LIVE", "the rescued topic has a leader", |sites| {
             let views = sites.worlds[site].views();
             let ids = newest_image(&views)
@@ -257,6 +258,9 @@ impl Course<'_, '_> {
         let Some(leader) = leader else { return Ok(()) };
         ensure(leader.log_start <= start && leader.log_end == end, "KEEP", || {
             format!("{place:?} had the offsets {start} to {end}, and is rescued as {leader:?}")
+        })?;
+        ensure(leader.first_offset >= deleted, "DEL-3", || {
+            format!("{place:?} was deleted below {deleted}, and is rescued as {leader:?}")
         })?;
         self.sites.perform(site, |actor| {
             actor.read_replica(leader.node, place, leader.log_start..end)

@@ -20,7 +20,7 @@ use crate::view::NodeView;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// The guarantee's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7,
-    /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, DEL-3, HEAL, VALID, REST, SHR-1 to SHR-6, STR-1 to STR-3,
+    /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, DEL-3, DEL-4, HEAL, VALID, REST, SHR-1 to SHR-6, STR-1 to STR-3,
     /// MIR-1 to MIR-11, TIER-1 to TIER-5, POINT-1, BAL-1 to BAL-5, SCH-1, SCH-2, UNDO-1 to UNDO-4, TRUE, LIVE, FAULT.
     pub id: &'static str,
     /// A description of what the check found.
@@ -124,6 +124,11 @@ impl Invariants {
     /// Lets the replicas of a partition lack the records below an offset.
     pub(crate) fn allow_deletion(&mut self, id: TopicIdPartition, below: Offset) {
         self.committed.allow_deletion(id, below);
+    }
+
+    /// The highest offset of a confirmed DeleteRecords.
+    pub(crate) fn deleted_below(&self, id: TopicIdPartition) -> Offset {
+        self.deletions.below(id)
     }
 
     /// Lets a mirrored log skip the records below its source's log start offset.

@@ -1,4 +1,4 @@
-//! Checks DEL-3. After a confirmed DeleteRecords, every leader starts at that offset or later.
+//! Checks DEL-3. After a confirmed DeleteRecords, every leader starts at that offset or later, also after an undelete.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,13 +33,14 @@ impl Deletions {
                 *below = deletion.below.max(*below);
             }
         }
+        self.follow_undeletes(image);
         // A mirrored log follows the start of its source (MIR-9).
-        let is_own = |id| {
+        let is_mirrored = |id| {
             image
                 .partition(id)
-                .is_some_and(|it| it.mirroring != Mirroring::Mirrored)
+                .is_some_and(|it| it.mirroring == Mirroring::Mirrored)
         };
-        self.0.retain(|id, _| is_own(*id));
+        self.0.retain(|id, _| !is_mirrored(*id));
         for replica in views.iter().flat_map(|view| view.replicas.values()) {
             let (Some(below), Some(registration)) = (self.0.get(&replica.id), image.partition(replica.id)) else {
                 continue;
@@ -53,6 +54,22 @@ impl Deletions {
             }
         }
         Ok(())
+    }
+
+    /// The deletions of a deleted topic also hold for its undeleted successor.
+    fn follow_undeletes(&mut self, image: &MetadataImage) {
+        for kept in image.kept_topics().filter(|kept| kept.is_undeleted) {
+            let inherited = Vec::from_iter(self.0.extract_if(.., |id, _| id.topic_id == kept.id()));
+            for (id, below) in inherited {
+                let topic_id = kept.successor();
+                let known = self.0.entry(TopicIdPartition { topic_id, ..id }).or_default();
+                *known = below.max(*known);
+            }
+        }
+    }
+
+    pub(super) fn below(&self, id: TopicIdPartition) -> Offset {
+        self.0.get(&id).copied().unwrap_or_default()
     }
 
     /// New records will get the offsets from `offset` on, and no earlier request has deleted them.

@@ -78,6 +78,18 @@ impl World {
             let reading = self.reader().read_replica(*node, id, end);
             self.perform("the reading of a rescued log", reading)?;
         }
+        let (topic_id, deleted) = (
+            self.keeping.ledger.lock().rescued[&id.topic_id],
+            self.invariants.deleted_below(id),
+        );
+        let mut replicas = self
+            .views()
+            .into_iter()
+            .filter_map(|mut view| view.replicas.remove(&TopicIdPartition { topic_id, ..id }));
+        if let Some(leader) = replicas.find(|it| it.is_leader && it.first_offset < deleted) {
+            let why = format!("{name} was deleted below {deleted}, and is rescued as {leader:?}");
+            return Err(Violation::new("DEL-3", why));
+        }
         self.keeping.ledger.lock().judge_responses()
     }
 

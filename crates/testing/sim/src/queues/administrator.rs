@@ -108,6 +108,8 @@ impl Administrator {
                 let response = client.call(leader.node, 2, &request, ANSWER).await.ok();
                 if response.and_then(|it| Some(it.topics.first()?.partitions.first()?.error_code)) == Some(0) {
                     client.clients.history.deleted(TOPIC, partition, *below);
+                    let confirmed = ((partition, *below), client.clients.now_ms());
+                    self.queue.lock().confirmed_deletions.push(confirmed);
                 }
             }
         }

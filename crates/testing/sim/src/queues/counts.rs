@@ -44,8 +44,10 @@ fn fault(story: &Story<'_>, tale: &Tale<'_>, earlier: &Delivery, later: &Deliver
         .counting(tale)
         .filter(|ack| (ack.ack_type, ack.outcome) == (AckType::Release, Outcome::Confirmed));
     // The release of a deleted record succeeds without a write.
-    let was_released = story.deleted_ms(tale.offset).is_none()
-        && releases
-            .any(|ack| story.follows(earlier.exchange, ack.exchange) && story.follows(ack.exchange, later.exchange));
+    let was_released = releases.any(|ack| {
+        story.precedes_deletion(tale.offset, ack.exchange)
+            && story.follows(earlier.exchange, ack.exchange)
+            && story.follows(ack.exchange, later.exchange)
+    });
     was_released.then_some("was released, and delivered with the same count again")
 }

@@ -14,12 +14,17 @@ pub(super) fn check(story: &Story<'_>) -> Result<(), Violation> {
                 return Err(story.broken("SHR-2", tale, "was delivered while a member held it"));
             }
         }
+        if tale
+            .deliveries
+            .iter()
+            .any(|it| story.follows_deletion(tale.offset, it.exchange))
+        {
+            return Err(story.broken("DEL-3", tale, "was deleted, and delivered afterwards"));
+        }
         // An acknowledgement below the start offset succeeds, whoever sends it. A deletion moves the start offset
         // before it is confirmed, and a new leader may not know of it then.
-        if story.deleted_ms(tale.offset).is_some() {
-            continue;
-        }
-        for ack in tale.acks.iter().filter(|ack| ack.outcome == Outcome::Confirmed) {
+        let confirmed = tale.acks.iter().filter(|ack| ack.outcome == Outcome::Confirmed);
+        for ack in confirmed.filter(|ack| story.precedes_deletion(tale.offset, ack.exchange)) {
             let is_final = matches!(ack.ack_type, AckType::Accept | AckType::Reject);
             if is_final
                 && tale

@@ -157,6 +157,8 @@ pub(crate) struct Queue {
     pub(super) alteration: Option<Alteration>,
     /// Each DeleteRecords, with the time at which it was sent.
     pub(super) deletions: Vec<(Position, u64)>,
+    /// Those that have succeeded, with the time of the response.
+    pub(super) confirmed_deletions: Vec<(Position, u64)>,
     pub(super) stored: Vec<Stored>,
     /// The share-partition of each snapshot in `__share_group_state`, and whether it has a state or is a tombstone.
     pub(super) snapshots: BTreeMap<Offset, (types::TopicIdPartition, bool)>,

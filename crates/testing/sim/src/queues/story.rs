@@ -7,7 +7,7 @@ use bytes::Bytes;
 use records::{Record, Tail, batches};
 use types::{LeaderEpoch, Offset, TopicId, TopicIdPartition};
 
-use super::ledger::{Ack, Alteration, Delivery, Outcome, Queue, Stored};
+use super::ledger::{Ack, Alteration, Delivery, Outcome, Position, Queue, Stored};
 use crate::clock::wall_time;
 use crate::epochs::{Epochs, Exchange};
 use crate::invariants::{CommittedLog, Violation};
@@ -223,6 +223,20 @@ impl<'a> Story<'a> {
         let first = deletions.find(|((partition, below), _)| *partition == self.id.partition.0 && offset < *below);
         let times = first.map(|(_, sent_ms)| sent_ms).into_iter();
         times.chain(self.removable_ms.get(&offset)).min().copied()
+    }
+
+    /// Whether a request had ended before anything could delete the record.
+    pub(super) fn precedes_deletion(&self, offset: Offset, exchange: Exchange) -> bool {
+        self.deleted_ms(offset)
+            .is_none_or(|deleted_ms| exchange.ended_ms < deleted_ms)
+    }
+
+    /// Whether the newest leader has handled a request that was sent after the record's deletion was confirmed.
+    pub(super) fn follows_deletion(&self, offset: Offset, exchange: Exchange) -> bool {
+        let covers = |((partition, below), confirmed_ms): &(Position, u64)| {
+            *partition == self.id.partition.0 && offset < *below && *confirmed_ms < exchange.sent_ms
+        };
+        self.queue.confirmed_deletions.iter().any(covers) && self.was_newest(exchange)
     }
 
     /// Describes a violation, with all that is known about the record.
