@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
 /// A confirmation counts as recent for this time. It is also the limit of the wait for one.
@@ -19,18 +19,25 @@ pub(crate) const RECENT: Duration = Duration::from_secs(3);
 
 /// The latest moment at which this broker's metadata is known to have been current.
 #[derive(Debug)]
-pub struct MetadataConfirmation(watch::Sender<Option<Instant>>);
+pub struct MetadataConfirmation {
+    latest: watch::Sender<Option<Instant>>,
+    /// Notified when a client waits for the next confirmation.
+    pub(super) wanted: Notify,
+}
 
 impl Default for MetadataConfirmation {
     fn default() -> Self {
-        Self(watch::Sender::new(None))
+        Self {
+            latest: watch::Sender::new(None),
+            wanted: Notify::new(),
+        }
     }
 }
 
 impl MetadataConfirmation {
     /// Notes that this broker has applied every change that was committed before `moment` (CONFIRM-1).
     pub fn confirm(&self, moment: Instant) {
-        self.0.send_modify(|latest| *latest = (*latest).max(Some(moment)));
+        self.latest.send_modify(|latest| *latest = (*latest).max(Some(moment)));
     }
 
     /// Whether this broker has applied every change that was committed before `moment`.
@@ -38,7 +45,12 @@ impl MetadataConfirmation {
         if bugs::is_planted(bugs::Bug::RetentionOnStaleMetadata) {
             return true;
         }
-        *self.0.borrow() >= Some(moment)
+        *self.latest.borrow() >= Some(moment)
+    }
+
+    /// Asks for a heartbeat before the next regular one.
+    pub(crate) fn hurry(&self) {
+        self.wanted.notify_one();
     }
 
     /// Whether the latest confirmation is at most [`RECENT`] old.
@@ -49,7 +61,7 @@ impl MetadataConfirmation {
 
     /// Waits for a confirmation of `moment`. Returns false if no recent one comes in time.
     pub async fn wait_for(&self, moment: Instant) -> bool {
-        let mut changes = self.0.subscribe();
+        let mut changes = self.latest.subscribe();
         let covered = async { while !self.covers(moment) && changes.changed().await.is_ok() {} };
         timeout(RECENT, covered).await.is_ok() && self.is_recent()
     }

@@ -369,6 +369,8 @@ impl BrokerSession {
                 changed = applied.changed() => changed.is_ok(),
                 // Reports offline replicas at once, because the controller must move their leaderships.
                 changed = offline.changed() => changed.is_ok(),
+                // One such heartbeat is under way at a time, however many clients wait (BARRIER-1).
+                () = self.publisher.shared().confirmation.wanted.notified(), if unanswered.is_empty() => true,
                 _ = self.applier.misfits.changed() => return Ended::Retry,
                 message = rx.recv(), if room => {
                     let Some(message) = message else { return Ended::Retry };

@@ -14,6 +14,7 @@ use rpc::proto::{Ack, FollowRestart, FollowTruncate, Push};
 use storage::{CachedRead, FileRead, Log, LogError, PreparedRead, ReadOutcome, ReadRequest};
 use types::{BrokerId, FollowId, LeaderEpoch, Offset};
 
+use super::barrier::Rounds;
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
 use super::tiered::producers_before;
@@ -27,9 +28,10 @@ const TAIL_BYTES: u64 = 1 << 20;
 /// The leader's state for one follower whose replication request (follow) it has accepted.
 #[derive(Debug)]
 pub(super) struct FollowSlot {
-    replica: BrokerId,
-    follow_id: FollowId,
-    stream: Arc<dyn PushStream>,
+    pub(super) replica: BrokerId,
+    pub(super) follow_id: FollowId,
+    pub(super) stream: Arc<dyn PushStream>,
+    pub(super) rounds: Rounds,
     next_offset: Offset,
     sent_high_watermark: Offset,
     sent_log_start: Offset,
@@ -44,7 +46,7 @@ pub(super) struct FollowSlot {
 impl FollowSlot {
     /// Whether this state belongs to the replication session `follow_id` on `stream`. The id alone isn't enough,
     /// because a restarted follower may reuse it while its old stream is half-open.
-    fn is_of(&self, stream: &dyn PushStream, follow_id: FollowId) -> bool {
+    pub(super) fn is_of(&self, stream: &dyn PushStream, follow_id: FollowId) -> bool {
         self.follow_id == follow_id && std::ptr::addr_eq(&*self.stream, stream)
     }
 
@@ -201,6 +203,7 @@ impl Partition {
                         replica: request.replica,
                         follow_id: request.follow_id,
                         stream,
+                        rounds: Rounds::default(),
                         next_offset: offset,
                         sent_high_watermark: Offset(-1),
                         sent_log_start: Offset(-1),

@@ -9,6 +9,7 @@
 mod ack_queue;
 mod activity;
 mod append;
+mod barrier;
 #[cfg(test)]
 mod cached_batches_tests;
 mod cleaning;

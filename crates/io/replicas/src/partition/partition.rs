@@ -102,7 +102,7 @@ pub struct Partition {
     pub(super) stall: StallMark,
     /// The last compaction pass failed for lack of disk space.
     pub(super) cleaning_wants_room: AtomicBool,
-    /// Notified on the leader when a follower's log start offset or the set of replicas changes.
+    /// Notified on the leader when a follower's log start offset, the confirmed round or the set of replicas changes.
     pub(super) log_starts: Notify,
     /// Limits the warnings about replication that fails again and again.
     pub(crate) failures: Reminder,
@@ -129,6 +129,8 @@ pub(super) struct State {
     pub(super) guards: TransactionGuards,
     pub(super) producer_memory: ProducerMemory,
     pub(super) slots: Vec<FollowSlot>,
+    /// The newest round of the read barrier (BARRIER-1).
+    pub(super) round: u64,
     /// On a follower: acknowledgements that wait to be sent.
     pub(super) acks: Option<Arc<AckQueue>>,
     /// The ISR change that this leader has proposed, until the controller commits or refuses it.
@@ -262,6 +264,7 @@ impl Partition {
             redirects: Redirects::default(),
             guards: TransactionGuards::default(),
             slots: Vec::new(),
+            round: 0,
             acks: None,
             proposal: None,
             refused_at: None,

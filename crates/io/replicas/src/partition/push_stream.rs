@@ -17,6 +17,9 @@ pub(crate) trait PushStream: Debug + Send + Sync {
     /// Subtracts `bytes` from the stream's count of unacknowledged bytes, after an acknowledgement or when replication
     /// ends (REPL-1).
     fn freed(&self, bytes: usize);
+
+    /// Asks the follower whether the replication session `follow` is still current (BARRIER-1).
+    fn check_epoch(&self, follow: FollowId, round: u64);
 }
 
 /// A stream that sends nothing.
@@ -29,4 +32,5 @@ impl PushStream for NoStream {
     fn mark_ready(&self, _: FollowId) {}
     fn mark_moved(&self, _: FollowId) {}
     fn freed(&self, _: usize) {}
+    fn check_epoch(&self, _: FollowId, _: u64) {}
 }

@@ -9,12 +9,13 @@ use std::time::Duration;
 use metadata::LEADER_LACKED;
 use metadata::proto::Message as _;
 use partition::PushRefusal;
+use rpc::proto::follower_to_leader::Message as ToLeader;
 use rpc::proto::leader_to_follower::Message as FromLeader;
 use rpc::proto::{Lane, LeaderToFollower, Push};
 use types::{ErrorCode, FollowId, TopicIdPartition};
 
 use super::super::arrivals::Arrivals;
-use super::super::to_leader::{Closed, ToLeaderTx, unfollow};
+use super::super::to_leader::{Closed, ToLeaderTx, send, unfollow};
 use super::truncations::Truncation;
 use super::{FULL_PAUSE, LaneTask};
 use crate::blocking::yield_after;
@@ -100,6 +101,14 @@ impl LaneTask {
                     self.fetcher.shared.peers.on_answered(self.route.leader, question);
                 }
                 Ok(())
+            }
+            Some(FromLeader::CheckEpochs(mut asked)) => {
+                // A new leader epoch ends the replica's follow under its lock, before the replica acts in that epoch.
+                let current = |follow_id| self.partition_of(follow_id)?.current_ack(follow_id);
+                asked
+                    .checks
+                    .retain(|check| current(FollowId(check.follow_id)).is_some());
+                send(tx, ToLeader::EpochsConfirmed(asked)).await
             }
             Some(FromLeader::Accepted(_) | FromLeader::Copy(_)) | None => Ok(()),
         }

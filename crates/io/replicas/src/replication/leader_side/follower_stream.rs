@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rpc::proto::leader_to_follower::Message as ToFollower;
-use rpc::proto::{FollowRefused, PushBatch};
+use rpc::proto::{EpochCheck, EpochChecks, FollowRefused, PushBatch};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, ErrorCode, FollowId};
@@ -277,6 +277,22 @@ impl PushStream for FollowerStream {
 
     fn freed(&self, bytes: usize) {
         if bytes > 0 && self.in_flight.fetch_sub(bytes, Ordering::AcqRel) >= self.window_bytes {
+            self.notify.notify_one();
+        }
+    }
+
+    /// Joins the last message if that is still unsent, so that a stalled follower's queue doesn't grow with each read.
+    fn check_epoch(&self, follow: FollowId, round: u64) {
+        let follow_id = follow.0;
+        let mut replies = self.replies.lock();
+        if let Some(ToFollower::CheckEpochs(EpochChecks { checks })) = replies.back_mut() {
+            match checks.iter_mut().find(|check| check.follow_id == follow_id) {
+                Some(check) => check.round = check.round.max(round),
+                None => checks.push(EpochCheck { follow_id, round }),
+            }
+        } else {
+            let checks = vec![EpochCheck { follow_id, round }];
+            replies.push_back(ToFollower::CheckEpochs(EpochChecks { checks }));
             self.notify.notify_one();
         }
     }

@@ -12,8 +12,8 @@ use partition::{EpochMismatch, FollowRefusal, FollowRequest};
 use rpc::proto::follower_to_leader::Message as FromFollower;
 use rpc::proto::leader_to_follower::Message as ToFollower;
 use rpc::proto::{
-    AckBatch, FollowAppends, FollowBehind, FollowPartition, FollowerToLeader, Lane, LeaderToFollower, ProbeReply,
-    ReplicationAccepted,
+    AckBatch, EpochChecks, FollowAppends, FollowBehind, FollowPartition, FollowerToLeader, Lane, LeaderToFollower,
+    ProbeReply, ReplicationAccepted,
 };
 use rpc::{Link, PeerIdentity, ReplicationService};
 use tokio::time::timeout;
@@ -94,6 +94,7 @@ impl ReplicationService for ReplicationServer {
                 match message.message {
                     Some(FromFollower::Follow(follow)) => self.on_follow(&stream, &peer, &follow),
                     Some(FromFollower::Acks(acks)) => on_acks(&stream, &acks),
+                    Some(FromFollower::EpochsConfirmed(confirmed)) => on_epochs_confirmed(&stream, &confirmed),
                     Some(FromFollower::Unfollow(unfollow)) => {
                         let follow_id = FollowId(unfollow.follow_id);
                         let followed = stream.follows.lock().remove(follow_id);
@@ -253,6 +254,15 @@ fn on_acks(stream: &FollowerStream, acks: &AckBatch) {
         if let Some(partition) = partition {
             partition.on_ack(stream, ack);
             stream.release(follow_id);
+        }
+    }
+}
+
+fn on_epochs_confirmed(stream: &FollowerStream, confirmed: &EpochChecks) {
+    for check in &confirmed.checks {
+        let partition = stream.follows.lock().by_id.get(&FollowId(check.follow_id)).cloned();
+        if let Some(partition) = partition {
+            partition.on_epoch_confirmed(stream, *check);
         }
     }
 }
