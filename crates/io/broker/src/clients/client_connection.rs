@@ -41,7 +41,7 @@ pub struct ClientConnection {
     /// What the connection has used lately.
     pub(super) meter: Arc<Mutex<UsageMeter>>,
     /// Locked by a Produce request while it waits for a check or for the transaction coordinator before appending. The
-    /// connection reads no further request meanwhile, so appends stay in order (CONN-7).
+    /// connection reads no further request meanwhile, so appends stay in order (CONN-7). OffsetCommit locks it, too.
     pub(crate) pending_append: tokio::sync::Mutex<()>,
     /// The connection's stream, unless it is simulated.
     pub(crate) stream: Weak<Mutex<tls::Stream>>,

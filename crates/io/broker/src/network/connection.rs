@@ -13,7 +13,7 @@
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
 //!   Only a request that has reserved memory is finished first.
 //! - CONN-7: nothing is read while a batch waits for its check, or a transaction's first batch for its coordinator.
-//!   Otherwise later batches would be appended before it (KAFKA-14920).
+//!   Otherwise later batches would be appended before it (KAFKA-14920). Likewise while an OffsetCommit waits to be queued.
 //! - CONN-8: a client authenticates again only after all earlier requests were answered.
 //! - CONN-9: the connection of a client on another host is closed if it keeps asking for another broker's partition.
 //! - CONN-10: Produce, Fetch and ShareFetch wait for their turn on the CPU ([`Turns`]). Other requests don't.

@@ -5,9 +5,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use coordinator::partition_for;
+use futures::future::try_join;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::RwLock;
 use replicas::{Partition, ReplicaManager};
+use tokio::time::timeout;
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition};
 
 use super::coordinator_kind::{CoordinatorKind, Request, Response, Topic};
@@ -85,12 +87,52 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         request: Request<Kind>,
         write: Write,
     ) -> Result<Response<Kind>, ErrorCode> {
+        self.handle(partition)?
+            .ask(request, write, self.kind.commit_timeout())
+            .await
+    }
+
+    /// Like [`Self::ask`], but drops `turn` as soon as the request has its place in the shard's queue.
+    pub(super) async fn ask_in_turn(
+        &self,
+        partition: PartitionIndex,
+        request: Request<Kind>,
+        turn: impl Send,
+    ) -> Result<Response<Kind>, ErrorCode> {
+        let handle = self.handle(partition)?;
+        handle
+            .ask_in_turn(request, Write::Records, self.kind.commit_timeout(), turn)
+            .await
+    }
+
+    fn handle(&self, partition: PartitionIndex) -> Result<ShardHandle<Kind>, ErrorCode> {
         let handle = self.shards.read().get(&partition).map(|shard| shard.handle.clone());
         if handle.is_none() {
             replicas::misdirected::note_misdirected((Kind::TOPIC, partition));
         }
-        let handle = handle.ok_or(ErrorCode::NotCoordinator)?;
-        handle.ask(request, write, self.kind.commit_timeout()).await
+        handle.ok_or(ErrorCode::NotCoordinator)
+    }
+
+    /// Like [`Self::ask`], but the response also waits for the partition's read barrier (CO-5).
+    pub(super) async fn ask_behind_barrier(
+        &self,
+        partition: PartitionIndex,
+        request: Request<Kind>,
+    ) -> Result<Response<Kind>, ErrorCode> {
+        let epoch = self.shards.read().get(&partition).map(|shard| shard.leader_epoch);
+        let Some((replica, epoch)) = self.led_partition(partition).zip(epoch) else {
+            replicas::misdirected::note_misdirected((Kind::TOPIC, partition));
+            return Err(ErrorCode::NotCoordinator);
+        };
+        let barrier = async {
+            match timeout(self.kind.commit_timeout(), replica.read_barrier(epoch)).await {
+                Ok(true) => Ok(()),
+                Ok(false) => Err(ErrorCode::NotCoordinator),
+                Err(_) => Err(ErrorCode::CoordinatorNotAvailable),
+            }
+        };
+        let (response, ()) = try_join(self.ask_in_epoch(partition, epoch, request), barrier).await?;
+        Ok(response)
     }
 
     /// Like [`Self::ask`], but only the shard of this leader epoch gets the request.

@@ -13,6 +13,8 @@
 //!   at its deadline, or NOT_COORDINATOR when the leadership is over.
 //! - CO-4: requests wait for a short load in the shard's queue, which keeps their order. A request that is refused
 //!   because the load takes long has no effect.
+//! - CO-5: a deposed coordinator reports no offsets, and confirms no tasks of a streams group. These responses may write
+//!   no record, so they wait for the partition's read barrier (BARRIER-1).
 //!
 //! The crate `logic/coordinator` decides the requests. To add a kind of coordinator, implement `CoordinatorKind` in a
 //! new folder, as `group` does, and pass metadata images to its `CoordinatorRuntime`. A new group API needs no change

@@ -107,6 +107,17 @@ impl<Kind: CoordinatorKind> ShardHandle<Kind> {
         write: Write,
         queue_timeout: Duration,
     ) -> Result<Response<Kind>, ErrorCode> {
+        self.ask_in_turn(request, write, queue_timeout, ()).await
+    }
+
+    /// Like [`Self::ask`], but drops `turn` as soon as the request has its place in the queue.
+    pub(super) async fn ask_in_turn(
+        self,
+        request: Request<Kind>,
+        write: Write,
+        queue_timeout: Duration,
+        turn: impl Send,
+    ) -> Result<Response<Kind>, ErrorCode> {
         match self.state.phase() {
             Phase::Loading if Kind::is_scrape(&request) => return Err(ErrorCode::CoordinatorLoadInProgress),
             Phase::Loading | Phase::Active => {}
@@ -125,7 +136,7 @@ impl<Kind: CoordinatorKind> ShardHandle<Kind> {
         }
         // Drops the sender before waiting. The response may take as long as a rebalance, and the sender would keep the
         // shard's task alive meanwhile.
-        drop(self.operations);
+        drop((self.operations, turn));
         responded.await.map_err(|_| match self.state.phase() {
             // A shard that loads slowly drops its requests (CO-4).
             Phase::Loading => ErrorCode::CoordinatorLoadInProgress,

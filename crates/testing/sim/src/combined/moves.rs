@@ -10,7 +10,6 @@ use crate::features::Feature;
 use crate::mirror::{A, B, Operator, Outcome, ensure};
 use crate::queues::Conduct;
 use crate::transactions::Place;
-use crate::world::LOOK_EVERY_MS;
 
 /// A group without consumers, whose offsets the operator resets.
 const PAUSED: &str = "paused";
@@ -98,11 +97,7 @@ impl Course<'_, '_> {
             B,
             |mut actor| async move { actor.fetch_offset(PAUSED, Place::Table).await },
         )?;
-        self.sites.run_for(2 * LOOK_EVERY_MS)?;
-        // A deposed coordinator may report an older offset (GRP-1).
-        let is_right =
-            found.is_some_and(|(exchange, offset)| offset == expected || self.sites.may_be_deposed(B, exchange));
-        ensure(is_right, "MIR-5", || {
+        ensure(found == Ok(expected), "MIR-5", || {
             format!("the group is at {found:?} instead of {expected:?} after {reply:?}")
         })
     }

@@ -96,8 +96,8 @@ pub(super) struct Ledger {
     pub(super) searched: Vec<Searched>,
     /// The acknowledged offsets that the next check enters.
     pub(super) acknowledged: Vec<(Number, Offset)>,
-    /// For each partition, the offsets that the group's coordinator may return.
-    pub(super) group_offsets: BTreeMap<TopicIdPartition, Vec<i64>>,
+    /// For each partition, the group's last acknowledged commit.
+    pub(super) group_offsets: BTreeMap<TopicIdPartition, i64>,
     /// The new id of each rescued topic. The ledger goes on using the old one.
     pub(super) rescued: BTreeMap<TopicId, TopicId>,
     /// The last error that a producer has retried.

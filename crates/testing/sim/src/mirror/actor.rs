@@ -25,7 +25,6 @@ use super::journal::{Journal, Response, Transaction};
 use super::sites::NAMES;
 use crate::clients::{COMMIT_MS, CREATE_MS, Clients, configuration, deletion};
 use crate::dialer::Site;
-use crate::epochs::Exchange;
 use crate::fabric::NodeId;
 use crate::transactions::{Place, Router, Target, without_aborted};
 
@@ -259,57 +258,48 @@ impl Actor {
             .with_group_id(GroupId(group.into()))
             .with_topics(vec![topic]);
         self.journal.lock().commits(self.site, group, place).sent.insert(offset);
-        self.router.has_repeated = false;
         let sent = self.router.ask(Target::OtherGroup(group), 8, &request, |it| {
             Some(it.topics.first()?.partitions.first()?.error_code)
         });
         if let Err(code) = sent.await {
             self.odd("MIR-5", format!("a commit of {group} was refused with {code}"));
         }
-        let mut journal = self.journal.lock();
-        let commits = journal.commits(self.site, group, place);
-        commits.acked = Some(offset);
-        commits.rewinding.extend(self.router.has_repeated.then_some(offset));
+        self.journal.lock().commits(self.site, group, place).acked = Some(offset);
     }
 
-    /// Fetches a group's offset, without a check.
+    /// Fetches a group's offset, without a check. `None` means that the group has none.
     pub(crate) async fn fetch_offset(
         &mut self,
         group: &'static str,
         place: Place,
-    ) -> Option<(Exchange, Option<Offset>)> {
+    ) -> Result<Option<Offset>, ErrorCode> {
         let topic = OffsetFetchRequestTopic::default()
             .with_name(name(place))
             .with_partition_indexes(vec![place.index()]);
         let request = OffsetFetchRequest::default()
             .with_group_id(GroupId(group.into()))
             .with_topics(Some(vec![topic]));
-        let (exchange, response) = loop {
-            let attempt = self
-                .router
-                .attempt(Target::OtherGroup(group), 7, &request, |it| match it.error_code {
-                    0 => Some(it.topics.first()?.partitions.first()?.error_code),
-                    code => Some(code),
-                });
-            if let Some((exchange, response)) = attempt.await {
-                break (exchange, response.ok()?);
-            }
-        };
-        let offset = Some(Offset(response.topics[0].partitions[0].committed_offset)).filter(|offset| offset.0 >= 0);
-        Some((exchange, offset))
+        let sent = self
+            .router
+            .ask(Target::OtherGroup(group), 7, &request, |it| match it.error_code {
+                0 => Some(it.topics.first()?.partitions.first()?.error_code),
+                code => Some(code),
+            });
+        let offset = Offset(sent.await?.topics[0].partitions[0].committed_offset);
+        Ok(Some(offset).filter(|offset| offset.0 >= 0))
     }
 
     /// Fetches a group's offset. It must not be below a commit in this site, or above the commits in all sites (MIR-5).
     pub(crate) async fn committed(&mut self, group: &'static str, place: Place) -> Option<Offset> {
         let floor = self.journal.lock().commits(self.site, group, place).acked;
-        let (exchange, offset) = self.fetch_offset(group, place).await?;
+        let offset = self.fetch_offset(group, place).await.ok()?;
         let furthest = self.journal.lock().furthest(group, place);
         let commits = self.journal.lock().commits(self.site, group, place).clone();
-        let why = || format!("{group} is at {offset:?} of {place:?}, outside of {floor:?} to {furthest:?}");
-        if offset > furthest {
-            self.odd("MIR-5", why());
-        } else if !commits.allows(floor, offset) {
-            self.note(place, Response::OlderOffset(exchange, why()));
+        if !(floor..=furthest).contains(&offset) {
+            self.odd(
+                "MIR-5",
+                format!("{group} is at {offset:?} of {place:?}, outside of {floor:?} to {furthest:?}"),
+            );
         }
         if let Some(offset) = offset.filter(|offset| !commits.sent.contains(offset)) {
             self.note(

@@ -181,7 +181,7 @@ impl Operator {
     fn check_position(&self, sites: &mut Sites<'_>, way: Way, group: &'static str, copies: &Copies) -> Outcome {
         let mut fetch = |site| {
             sites.perform(site, |mut actor| async move {
-                actor.fetch_offset(group, way.place).await?.1
+                actor.fetch_offset(group, way.place).await.ok()?
             })
         };
         let (Some(here), there) = (fetch(self.site)?, fetch(self.source)?) else {

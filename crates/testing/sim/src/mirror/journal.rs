@@ -9,11 +9,9 @@ use super::sites::{NAMES, Outcome, Sites, ensure};
 use super::watch::{Written, records_of};
 use crate::clients::values_of;
 use crate::dialer::Site;
-use crate::epochs::Exchange;
 use crate::features::Feature;
 use crate::run::Counts;
 use crate::transactions::Place;
-use crate::view::{OFFSETS_TOPIC, partitions_of};
 use crate::world::LOOK_EVERY_MS;
 
 /// The number that a reader notes for a tombstone.
@@ -32,8 +30,6 @@ pub(crate) enum Response {
     },
     /// A group's offset that no client has committed in this site, and the time when it was fetched.
     MirroredOffset(Offset, u64),
-    /// A group's offset below its last commit, which only a deposed coordinator may report (GRP-1).
-    OlderOffset(Exchange, String),
 }
 
 impl Response {
@@ -64,15 +60,6 @@ impl Response {
 pub(crate) struct Commits {
     pub(super) sent: BTreeSet<Offset>,
     pub(crate) acked: Option<Offset>,
-    /// The offsets that may replace a higher one, because their request was repeated and may arrive late.
-    pub(super) rewinding: BTreeSet<Offset>,
-}
-
-impl Commits {
-    /// Whether a group that had reached `floor` may be at `offset` now.
-    pub(super) fn allows(&self, floor: Option<Offset>, offset: Option<Offset>) -> bool {
-        offset >= floor || offset.is_some_and(|offset| self.rewinding.contains(&offset))
-    }
 }
 
 /// A transaction, as its producer knows it.
@@ -139,20 +126,10 @@ impl Sites<'_> {
                 (Response::MirroredOffset(offset, at_ms), _) if self.has_seen_all(site, place, *at_ms) => {
                     ensure(*offset <= end, "MIR-5", why)?
                 }
-                (Response::OlderOffset(exchange, why), _) if self.now_ms() > exchange.ended_ms + LOOK_EVERY_MS => {
-                    ensure(self.may_be_deposed(site, *exchange), "MIR-5", || why.clone())?
-                }
                 _ => self.journal.lock().unjudged.push((site, place, response)),
             }
         }
         Ok(())
-    }
-
-    /// Whether another node may have been the group coordinator when this one answered.
-    pub(crate) fn may_be_deposed(&self, site: Site, exchange: Exchange) -> bool {
-        let epochs = self.worlds[site].clients.epochs.lock();
-        let coordinators = partitions_of(&self.image(site), OFFSETS_TOPIC);
-        coordinators.iter().any(|id| !epochs.was_newest(*id, exchange))
     }
 
     /// Whether the invariants have read a leader of the partition since `at_ms`.

@@ -72,12 +72,7 @@ impl Operator {
         }
         for (place, _, floor) in floors.into_iter().filter(|(.., floor)| floor.is_some()) {
             let offset = sites.perform(self.site, |mut actor| async move { actor.committed(LATE, place).await })?;
-            let is_right = sites
-                .journal
-                .lock()
-                .commits(self.source, LATE, place)
-                .allows(floor, offset);
-            ensure(is_right, "MIR-5", || {
+            ensure(offset >= floor, "MIR-5", || {
                 format!("{LATE} was at {floor:?} of {place:?}, and is at {offset:?} after the stop")
             })?;
         }

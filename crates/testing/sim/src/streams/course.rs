@@ -67,10 +67,7 @@ pub(crate) fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Viola
     })?;
     world.look()?;
     let ledger = ledger.lock();
-    let image = world.invariants.newest();
-    for coordinator in image.iter().flat_map(|image| partitions_of(image, OFFSETS_TOPIC)) {
-        verdict::check_tenures(&ledger, &world.clients.epochs.lock(), coordinator)?;
-    }
+    verdict::check_tenures(&ledger)?;
     if !is_settled {
         let why = format!(
             "the group was last stable at {}: {:?}",

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::topology::{Role, Task, Tasks};
-use crate::epochs::Exchange;
 
 /// A stream thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,9 +23,9 @@ pub(super) struct Tenure {
     pub(super) role: Role,
     /// When the assignment arrived.
     pub(super) since_ms: u64,
-    /// The successful heartbeats that the member sent while it held the task. A member that the coordinator has
-    /// removed still believes in its tasks, so only a heartbeat proves that it holds them.
-    pub(super) heartbeats: Vec<Exchange>,
+    /// When the member sent its last successful heartbeat with the task. A member that the coordinator has removed still
+    /// believes in its tasks, and no response may reach it. So only a heartbeat proves that it holds them.
+    pub(super) confirmed_ms: Option<u64>,
 }
 
 /// What a running member knows.

@@ -121,7 +121,7 @@ impl Member {
     fn on_response(&mut self, response: &StreamsGroupHeartbeatResponse, exchange: Exchange) {
         (self.epoch, self.must_report) = (response.member_epoch, false);
         for tenure in self.held.values() {
-            self.ledger.lock().tenures[*tenure].heartbeats.push(exchange);
+            self.ledger.lock().tenures[*tenure].confirmed_ms = Some(exchange.sent_ms);
         }
         if let (Some(active), Some(standby)) = (&response.active_tasks, &response.standby_tasks) {
             let of = |entries: &[TaskIds], role| -> Tasks {
@@ -168,7 +168,7 @@ impl Member {
                     task: task.clone(),
                     role: *role,
                     since_ms,
-                    heartbeats: Vec::new(),
+                    confirmed_ms: None,
                 });
                 tenures.len() - 1
             });

@@ -6,27 +6,19 @@
 
 use std::collections::BTreeSet;
 
-use types::{ErrorCode, TopicIdPartition};
+use types::ErrorCode;
 use wire::messages::streams_group_describe_response::DescribedGroup;
 use wire::messages::{GroupId, StreamsGroupDescribeRequest};
 
 use super::ledger::{Ledger, SharedLedger, Tenure};
 use super::topology::{Role, Task, Tasks, all_tasks, tasks_of};
 use crate::clients::{Clients, GROUP};
-use crate::epochs::Epochs;
 use crate::invariants::Violation;
 use crate::transactions::{Router, Target};
 
-/// Compares the times for which members have held tasks. `coordinator` is the group's partition of the offsets topic.
-pub(super) fn check_tenures(ledger: &Ledger, epochs: &Epochs, coordinator: TopicIdPartition) -> Result<(), Violation> {
-    // A deposed coordinator answers heartbeats from its memory, so its answers prove nothing.
-    let proven = ledger.tenures.iter().filter_map(|tenure| {
-        let last = tenure
-            .heartbeats
-            .iter()
-            .rfind(|it| epochs.was_newest(coordinator, **it))?;
-        Some((tenure, last.sent_ms))
-    });
+/// Compares the times for which members have held tasks.
+pub(super) fn check_tenures(ledger: &Ledger) -> Result<(), Violation> {
+    let proven = ledger.tenures.iter().filter_map(|it| Some((it, it.confirmed_ms?)));
     let proven: Vec<(&Tenure, u64)> = proven.collect();
     for (at, (one, one_ms)) in proven.iter().enumerate() {
         for (other, other_ms) in proven[..at].iter().filter(|(it, _)| it.task == one.task) {

@@ -167,7 +167,8 @@ impl Story<'_, '_> {
         let found = self.sites.perform(site, |mut actor| async move {
             let mut found = Vec::new();
             for place in Place::ALL {
-                found.push((place, actor.committed(GROUP, place).await));
+                // A restore or a truncation may lower the offset, which only the ledger can judge.
+                found.push((place, actor.fetch_offset(GROUP, place).await.ok().flatten()));
             }
             found
         })?;

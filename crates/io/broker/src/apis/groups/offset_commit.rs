@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::{GroupRequest, OffsetCommitRequest, OffsetToCommit};
+use coordinator::{OffsetCommitRequest, OffsetToCommit};
 use metadata::MetadataImage;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use wire::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use wire::messages::{self, OffsetCommitResponse};
 
-use super::group_answers::{ask, commit_error, owned, pick};
+use super::group_answers::{commit_error, owned};
 use crate::apis::access::RequestAccess;
 use crate::apis::client_changes::ClientChanges;
 use crate::apis::exchange::{Handled, decode, is_expected, respond, topic_name, wire_topic};
@@ -46,8 +46,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             connection: request.client.id,
             offsets,
         };
-        let commit = GroupRequest::OffsetCommit(asked);
-        let answer = ask(&broker, &group_id, commit, pick!(OffsetCommit)).await;
+        // The connection reads no further request until this one is queued, so its commits keep their order (CONN-7).
+        let turn = request.client.pending_append.try_lock();
+        let answer = broker.groups.commit(asked, turn).await;
         // Only partitions without an error were sent to the coordinator. Its results are in the same order.
         let open = topics
             .iter_mut()

@@ -7,6 +7,7 @@ use access::{Operation, Resource};
 use coordinator::{FetchedOffset, GroupRequest, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};
 use futures::future::join_all;
 use metadata::MetadataImage;
+use metadata::levels::Level;
 use replicas::TRANSACTIONS_TOPIC;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 use wire::messages;
@@ -89,16 +90,18 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &to_response(answer, topics.as_deref(), version))
 }
 
-/// Decides how to honor the request's `require_stable`. A broker that may have been fenced must first commit a record
-/// to `__consumer_offsets`, which proves that it is still the coordinator.
+/// Decides how to honor the request's `require_stable`. Below level 6 there is no read barrier (CO-5). A broker that may
+/// have been fenced must then commit a record to `__consumer_offsets`, which proves that it is still the coordinator.
 ///
 /// Without that proof, a new coordinator could already have newer transactional offsets. An application that resumed at
 /// this broker's stale offsets would write its output twice. Refusing the request instead would stop all consumers
 /// during a controller outage, because no broker can then rule out that it was fenced.
 fn stability(broker: &BrokerContext, require_stable: bool) -> Stability {
+    let needs_record =
+        |image: &MetadataImage| image.level() < Level::ELECTIONS && image.topic(TRANSACTIONS_TOPIC).is_some();
     if !require_stable {
         Stability::NotRequired
-    } else if broker.shared.lease.is_over() && broker.shared.image.load().topic(TRANSACTIONS_TOPIC).is_some() {
+    } else if broker.shared.lease.is_over() && needs_record(&broker.shared.image.load()) {
         Stability::RequiredWithProof
     } else {
         Stability::Required

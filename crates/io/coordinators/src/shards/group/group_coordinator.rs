@@ -144,6 +144,26 @@ impl GroupCoordinator {
         self.ask_partition(self.partition_of(group_id)?, request).await
     }
 
+    /// Commits offsets. `turn` is dropped as soon as no later request can overtake this one.
+    ///
+    /// # Errors
+    /// As [`Self::ask`].
+    pub async fn commit(
+        &self,
+        request: OffsetCommitRequest,
+        turn: impl Send,
+    ) -> Result<OffsetCommitResponse, ErrorCode> {
+        let partition = self.partition_of(&request.group_id)?;
+        match self
+            .runtime
+            .ask_in_turn(partition, GroupRequest::OffsetCommit(request), turn)
+            .await?
+        {
+            GroupResponse::OffsetCommit(response) => Ok(response),
+            _ => Err(ErrorCode::UnknownServerError),
+        }
+    }
+
     /// The lock for creating `__consumer_offsets`.
     pub fn creation(&self) -> &tokio::sync::Mutex<()> {
         self.runtime.creation()
@@ -171,6 +191,13 @@ impl GroupCoordinator {
         partition: PartitionIndex,
         request: GroupRequest,
     ) -> Result<GroupResponse, ErrorCode> {
+        if matches!(
+            request,
+            GroupRequest::OffsetFetch(_) | GroupRequest::StreamsGroupHeartbeat(_)
+        ) {
+            // Boxed, so that other requests keep a small future.
+            return Box::pin(self.runtime.ask_behind_barrier(partition, request)).await;
+        }
         self.runtime.ask(partition, request).await
     }
 
