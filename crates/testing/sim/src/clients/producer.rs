@@ -236,8 +236,8 @@ impl Producer {
             if let Outcome::OutOfOrder(why) = &outcome
                 && !failed
             {
-                // All earlier batches were acknowledged, so only a deposed leader may answer "out of order". Save the
-                // error for the invariant checks.
+                // All earlier batches were acknowledged, so no broker may answer "out of order". Save the error for the
+                // invariant checks.
                 self.refused(leader, &batch, why);
             }
             failed |= !matches!(outcome, Outcome::Acked(_));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use ::metadata::levels::Level;
 use ::metadata::{MetadataImage, PartitionRegistration};
 use types::{BrokerId, LeaderEpoch, MetadataOffset, Offset, TopicIdPartition};
 
@@ -93,11 +94,14 @@ impl Invariants {
         self.metadata.images_after(offset)
     }
 
-    /// IDEM: the leader knows the sequence numbers of all acknowledged batches. Only a deposed leader that hasn't
-    /// learned of its successor yet may refuse a producer's next sequence number. The client then finds the new leader.
+    /// IDEM: no broker refuses a producer's next sequence number. Until the operator raises the level to 6, there is no
+    /// read barrier, so a deposed leader may.
     fn check_refusals(&self, views: &[NodeView], history: &History) -> Result<(), Violation> {
         for SequenceRefusal { node, partition, why } in history.take_refusals() {
             let Some(image) = self.metadata.newest() else { continue };
+            if image.level() >= Level::ELECTIONS {
+                return Err(Violation::new("IDEM", format!("{why}, by node {node}")));
+            }
             for replica in views
                 .iter()
                 .filter(|view| view.node == node)

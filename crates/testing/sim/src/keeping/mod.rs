@@ -21,6 +21,8 @@ mod damage;
 #[cfg(test)]
 mod deletion_tests;
 #[cfg(test)]
+mod deposed_tests;
+#[cfg(test)]
 mod election_tests;
 mod identities;
 mod idle;

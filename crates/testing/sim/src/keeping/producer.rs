@@ -35,7 +35,7 @@ pub(super) struct Producer {
     pub(super) router: Router,
     pub(super) ledger: SharedLedger,
     transactional_id: Option<&'static str>,
-    identity: ProducerIdAndEpoch,
+    pub(super) identity: ProducerIdAndEpoch,
     sequences: BTreeMap<TopicIdPartition, i32>,
     /// The leaders are cached until a request fails, so deposed leaders get requests, too.
     leaders: BTreeMap<TopicIdPartition, NodeId>,

@@ -479,12 +479,15 @@ impl BatchAppender<'_> {
     }
 }
 
-/// Counts a batch in its topic's metrics, once it is appended or refused.
-fn counted(partition: &Partition, taken: Result<Taken, Failure>) -> Result<Taken, Failure> {
-    match &taken {
+/// Counts a batch in its topic's metrics, once it is appended or refused. A refusal for its sequence gets the leader epoch.
+fn counted(partition: &Partition, mut taken: Result<Taken, Failure>) -> Result<Taken, Failure> {
+    match &mut taken {
         Ok(Taken::Appended(_)) => partition.traffic().on_produce(ErrorCode::None),
         Ok(Taken::Unchecked(_) | Taken::Held(_) | Taken::Waiting(_)) => {}
-        Err(failure) => partition.traffic().on_produce(failure.error),
+        Err(failure) => {
+            partition.traffic().on_produce(failure.error);
+            failure.note_gap(partition);
+        }
     }
     taken
 }

@@ -2,7 +2,7 @@
 
 use records::BatchError;
 use replicas::{AppendError, KafkaError, Partition};
-use types::ErrorCode;
+use types::{ErrorCode, LeaderEpoch};
 
 /// Why a batch wasn't appended, or why it is uncertain whether the appended batch will be committed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,15 +14,28 @@ pub(super) struct Failure {
     /// The log start offset for the response. It is -1 unless the batch was refused for invalid records, or for
     /// its producer id.
     pub(super) log_start_offset: i64,
+    /// The leader epoch in which the batch was refused for its sequence. A later leader may have the missing batches.
+    pub(super) gap_in: Option<LeaderEpoch>,
 }
 
 impl Failure {
+    /// Notes the partition's leader epoch, if the batch was refused for its sequence.
+    pub(super) fn note_gap(&mut self, partition: &Partition) {
+        if matches!(
+            self.error,
+            ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId
+        ) {
+            self.gap_in = Some(partition.status().leader_epoch);
+        }
+    }
+
     pub(super) fn new(error: ErrorCode, message: &str) -> Self {
         Self {
             error,
             message: message.to_owned(),
             records: Vec::new(),
             log_start_offset: -1,
+            gap_in: None,
         }
     }
 
@@ -58,6 +71,7 @@ impl From<BatchError> for Failure {
             message,
             records,
             log_start_offset: -1,
+            gap_in: None,
         }
     }
 }

@@ -94,6 +94,13 @@ impl ProducedPartition {
     /// That error tells the producer that the batch may still be committed.
     pub(super) async fn commit(&mut self, replicas: &ReplicaManager, waiting: Range<Instant>) {
         let Some(Taken::Appended(appended)) = self.taken.take() else {
+            if let Err(Failure {
+                gap_in: Some(epoch), ..
+            }) = self.outcome
+            {
+                // Boxed, so that other requests keep a small future.
+                Box::pin(self.confirm_gap(replicas, epoch, waiting.end)).await;
+            }
             return;
         };
         let mut committed = pin!(appended.committed());
@@ -110,6 +117,23 @@ impl ProducedPartition {
             Err(_) => Failure::new(ErrorCode::RequestTimedOut, "the batch was not replicated in time"),
         };
         self.outcome = Err(failure);
+    }
+
+    /// Holds a refusal for a gap in the sequence until this leader has passed the read barrier. After a deposed leader's
+    /// refusal, the producer would take a new epoch, and send records again that the successor already has.
+    async fn confirm_gap(&mut self, replicas: &ReplicaManager, epoch: LeaderEpoch, deadline: Instant) {
+        let is_confirmed = match self.id.and_then(|id| replicas.partition(id)) {
+            Some(partition) => tokio::select! {
+                biased;
+                passes = timeout_at(deadline, partition.read_barrier(epoch)) => passes == Ok(true),
+                () = replicas.shared().lease.over() => false,
+            },
+            None => false,
+        };
+        if !is_confirmed {
+            let why = "this broker may no longer lead the partition";
+            self.outcome = Err(Failure::new(ErrorCode::NotLeaderOrFollower, why));
+        }
     }
 
     pub(super) fn answer(self, version: i16, leader: Option<(BrokerId, LeaderEpoch)>) -> PartitionProduceResponse {

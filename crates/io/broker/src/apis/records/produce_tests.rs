@@ -247,10 +247,8 @@ fn every_version_carries_the_error_of_a_partition() {
             index: PartitionIndex(1),
             id: None,
             outcome: Err(Failure {
-                error: ErrorCode::NotLeaderOrFollower,
-                message: "no".to_owned(),
                 records,
-                log_start_offset: -1,
+                ..Failure::new(ErrorCode::NotLeaderOrFollower, "no")
             }),
             taken: None,
         };

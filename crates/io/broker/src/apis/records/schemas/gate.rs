@@ -87,6 +87,7 @@ impl SchemaGate<'_> {
                     .map(|fault| (fault.index, fault.text.clone()))
                     .collect(),
                 log_start_offset: partition.read_view().log_start_offset.0,
+                gap_in: None,
             }
         };
         Some(match partition.find_duplicate(batch.clone(), acks) {
