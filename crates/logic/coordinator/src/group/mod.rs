@@ -3,6 +3,7 @@
 
 mod activity;
 mod classic;
+mod commit_connections;
 mod config;
 mod consumer;
 mod kinds;

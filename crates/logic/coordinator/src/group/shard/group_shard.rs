@@ -22,6 +22,7 @@ use types::{Offset, PartitionIndex, TimestampMs, TopicName};
 
 use crate::group::activity::Activity;
 use crate::group::classic::{ClassicGroup, GroupId, Turn};
+use crate::group::commit_connections::CommitConnections;
 use crate::group::kinds::Groups;
 use crate::group::pending_offsets::PendingOffsets;
 use crate::group::record::{CommittedOffset, GroupMetadata};
@@ -46,6 +47,7 @@ pub struct GroupShard {
     pub(super) offsets: HashMap<GroupId, GroupOffsets>,
     pub(super) pending_offsets: PendingOffsets,
     pub(super) saved: SavedOffsets,
+    pub(super) commit_connections: CommitConnections,
     /// Offset of the last record replayed.
     pub(super) last_offset: Option<Offset>,
     /// Whether the shard serves requests. It does so from `on_load_finished` until `on_unload`.
@@ -88,6 +90,7 @@ impl GroupShard {
             offsets: HashMap::new(),
             pending_offsets: PendingOffsets::default(),
             saved: SavedOffsets::default(),
+            commit_connections: CommitConnections::default(),
             last_offset: None,
             active: false,
             loaded_until: None,

@@ -147,6 +147,29 @@ fn commits_are_checked_against_the_group() {
 }
 
 #[test]
+fn a_late_copy_of_a_members_commit_lowers_no_offset() {
+    let mut shell = Shell::stable(GroupConfig::default(), &["a", "b"]);
+    let cases = [
+        ("a", 7, 10, ErrorCode::None, 10),
+        ("a", 8, 20, ErrorCode::None, 20),
+        ("a", 7, 10, ErrorCode::CoordinatorNotAvailable, 20),
+        // A pool of connections may advance on an old one. A member may go back on its newest one.
+        ("a", 7, 30, ErrorCode::None, 30),
+        ("a", 7, 10, ErrorCode::CoordinatorNotAvailable, 30),
+        ("a", 8, 5, ErrorCode::None, 5),
+        ("b", 3, 2, ErrorCode::None, 2),
+    ];
+    for (member, connection, offset, error, stored) in cases {
+        let token = commit_as(&mut shell, |request| {
+            (request.member_id, request.generation_id) = (member.into(), 1);
+            (request.connection, request.offsets[0].offset) = (connection, Offset(offset));
+        });
+        assert_eq!(committed(&shell, token), error, "{member} {connection} {offset}");
+        assert_eq!(fetch(&mut shell, None)[0].offset, Offset(stored));
+    }
+}
+
+#[test]
 fn a_commit_keeps_the_session_alive() {
     let mut shell = Shell::stable(GroupConfig::default(), &["a"]);
     for _ in 0..4 {

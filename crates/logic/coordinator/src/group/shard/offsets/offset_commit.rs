@@ -47,7 +47,7 @@ pub struct OffsetCommitRequest {
     pub retention_time_ms: i64,
     /// Whether the client is known as an operator's tool, whose commit is a reset.
     pub is_from_tool: bool,
-    /// The client's connection. Only a commit without a member or a transaction needs it.
+    /// The client's connection. A newer one has a higher number. A commit in a transaction doesn't need it.
     pub connection: u64,
     /// The offsets. The response keeps their order.
     pub offsets: Vec<OffsetToCommit>,
@@ -108,6 +108,7 @@ impl GroupShard {
     ) -> GroupEffects {
         let verdict = self.validate_offset_commit(&request, Committer::Consumer, cluster);
         let verdict = verdict.and_then(|()| self.check_spares_kept(&request, cluster));
+        let verdict = verdict.and_then(|()| self.check_not_overtaken(&request));
         if verdict.is_ok() {
             self.restart_session_of_committer(now, &request);
         }
@@ -185,6 +186,34 @@ impl GroupShard {
             self.schedule_expiry(now);
         }
         (effects, OffsetCommitResponse { partitions })
+    }
+
+    /// Refuses a late copy of a member's commit, if it would lower an offset (GRP-1). The error is retriable, because a
+    /// client with a pool of connections may want to go back.
+    fn check_not_overtaken(&mut self, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
+        let OffsetCommitRequest {
+            group_id,
+            member_id,
+            connection,
+            ..
+        } = request;
+        let stored = |commit: &OffsetToCommit| {
+            let of_topic = self.offsets.get(group_id.as_str())?.get(&commit.topic)?;
+            Some(of_topic.get(&commit.partition)?.offset)
+        };
+        let is_late = request.generation_id >= 0
+            && self
+                .commit_connections
+                .note(group_id, member_id, *connection, &self.groups)
+            && request
+                .offsets
+                .iter()
+                .any(|commit| Some(commit.offset) < stored(commit));
+        if is_late {
+            Err(ErrorCode::CoordinatorNotAvailable)
+        } else {
+            Ok(())
+        }
     }
 
     /// Renews the session of the classic member that commits offsets. The commit shows that the member is alive, even
