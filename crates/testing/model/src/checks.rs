@@ -115,6 +115,8 @@ impl World {
         let Some(partition) = self.latest().partition() else {
             return Ok(());
         };
+        // A deposed leader may report an older end or start, as a delayed Fetch response does. A consumer that begins
+        // there skips nothing, and one that names the newest leader epoch is refused (KIP-320).
         let current = self.nodes.iter().find(|node| {
             let leads = node.leader().map(|leader| leader.leader_epoch());
             partition.leader == Some(node.id) && leads == Some(partition.leader_epoch)

@@ -93,6 +93,7 @@ fn check_locks(story: &Story<'_>, tales: &[&Tale<'_>], count: &dyn Fn(&'static s
     for &tale in tales {
         for &delivery in &tale.deliveries {
             let (exchange, until_ms) = (delivery.exchange, held_until_ms(story, tale, delivery));
+            // A deposed leader's lock is void, like that of a response which arrives after `until_ms` (see `holders`).
             if exchange.ended_ms <= until_ms && story.was_newest(exchange) && story.era(exchange).is_some() {
                 holds.push(Hold {
                     tale,

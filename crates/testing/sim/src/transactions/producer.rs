@@ -66,9 +66,12 @@ impl Producer {
         Self::new(self.router.another(), self.id)
     }
 
-    /// Calls InitProducerId if the instance has no epoch yet, or has retried a request under the KIP-98 protocol.
+    /// Calls InitProducerId if the instance has no epoch yet, or a request under the KIP-98 protocol got no response.
+    ///
+    /// That protocol keeps the epoch from one transaction to the next. So a late copy of a request has the same bytes as
+    /// a request of the next transaction, and no broker can tell them apart.
     pub(super) async fn prepare(&mut self) -> Result<(), ErrorCode> {
-        if self.identity == ProducerIdAndEpoch::NONE || (self.version == V1 && self.router.has_repeated) {
+        if self.identity == ProducerIdAndEpoch::NONE || (self.version == V1 && self.router.has_unanswered) {
             self.init().await?;
         }
         Ok(())
@@ -250,7 +253,7 @@ impl Producer {
     fn continue_as(&mut self, id: i64, epoch: i16) {
         self.identity = ProducerIdAndEpoch::new(id, epoch);
         self.sequences.clear();
-        self.router.has_repeated = false;
+        self.router.has_unanswered = false;
     }
 
     fn name(&self) -> TransactionalId {

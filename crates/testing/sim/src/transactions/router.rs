@@ -38,8 +38,8 @@ pub(crate) enum Target {
 pub(crate) struct Router {
     pub(crate) client: Client,
     nodes: BTreeMap<Target, NodeId>,
-    /// Whether a request was retried. If so, a broker may still carry out an earlier attempt.
-    pub(crate) has_repeated: bool,
+    /// Whether an attempt got no response. If so, a broker may still carry it out.
+    pub(super) has_unanswered: bool,
     /// Further errors that the caller handles itself.
     expected: &'static [ErrorCode],
 }
@@ -49,7 +49,7 @@ impl Router {
         Self {
             client: Client::new(clients, seed),
             nodes: BTreeMap::new(),
-            has_repeated: false,
+            has_unanswered: false,
             expected: &[],
         }
     }
@@ -137,8 +137,9 @@ impl Router {
                     | ErrorCode::KafkaStorageError => {}
                     _ => self.odd(format!("node {node} answered API {} v{version} with {code}", R::KEY)),
                 }
+            } else {
+                self.has_unanswered = true;
             }
-            self.has_repeated = true;
             self.nodes.remove(&target);
         }
         self.client.rest(10..120).await;
