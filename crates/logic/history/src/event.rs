@@ -99,6 +99,11 @@ pub enum Event {
         /// The error message that the producer got.
         error: String,
     },
+    /// The client library of a group's member has paused all its partitions for a rebalance.
+    Rebalanced {
+        /// The consumer, as an index into `readers` of the `Begin` event.
+        reader: u16,
+    },
     /// A member of a group was assigned a partition.
     Assigned {
         /// The consumer, as an index into `readers` of the `Begin` event.

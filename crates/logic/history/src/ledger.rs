@@ -114,6 +114,7 @@ impl Ledger {
                 self.totals.count_error(error, records.count);
                 self.on_answer(*records, |_| Answer::Unknown)
             }
+            &Event::Rebalanced { reader } => checks::vis_4::on_rebalance(self, reader),
             &Event::Assigned { reader, partition } => {
                 self.totals.assignments += 1;
                 checks::grp_1::on_assigned(self, us, reader, partition)

@@ -91,6 +91,8 @@ pub(crate) struct Position {
     pub(crate) next: Option<u64>,
     /// The group's committed offset when this member was assigned the partition. The member must not start below it.
     pub(crate) floor: u64,
+    /// Whether this member has had a rebalance since its last record of the partition.
+    pub(crate) was_paused: bool,
 }
 
 /// The state of one consumer in the recorded history: its kind, and its position in each partition.

@@ -203,6 +203,7 @@ impl Timeline {
                 ended_us: us,
             }),
             Event::Assigned { .. }
+            | Event::Rebalanced { .. }
             | Event::Foreign { .. }
             | Event::OutOfRange { .. }
             | Event::Committed { .. }

@@ -355,12 +355,15 @@ proptest! {
     }
 
     #[test]
-    fn a_member_that_repeats_more_than_its_last_record_is_found(steps in steps(), back in 1_u64..4) {
+    fn a_member_may_repeat_only_its_last_record_after_a_rebalance(steps in steps(), back in 1_u64..4) {
         let mut world = World::run(&steps);
         world.step(&Step::GroupRead { upto: 1000 });
         let next = world.position[0];
+        world.push(Event::Rebalanced { reader: world.owner });
         world.read(world.owner, 0, next - back, next);
-        prop_assert_eq!(world.finish().count(Property::Vis4), u64::from(back > 1));
+        // No rebalance excuses the second repetition.
+        world.read(world.owner, 0, next - 1, next);
+        prop_assert_eq!(world.finish().count(Property::Vis4), 1 + u64::from(back > 1));
     }
 
     #[test]

@@ -209,6 +209,7 @@ impl ConsumerContext for Member {
             return;
         }
         self.runs().flush();
+        self.recorder.record(Event::Rebalanced { reader: self.reader });
         let are_given = kind == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
         for element in partitions.elements() {
             self.moved().push(element.partition());

@@ -25,6 +25,8 @@ use wire::protocol::Request;
 const PAUSE: Duration = Duration::from_millis(100);
 /// The newest version of Fetch and Produce that names topics. Newer versions have ids only.
 pub(crate) const VERSION_WITH_NAMES: i16 = 12;
+/// The first version of Fetch with topic ids.
+const FETCH_VERSION_WITH_IDS: i16 = 13;
 /// The size limit of a Fetch response.
 const FETCH_BYTES: i32 = 1 << 20;
 
@@ -123,6 +125,16 @@ impl Probe {
 
     /// Fetches at least one batch from the leader, beginning with the batch that holds `offset`, and checks the CRCs.
     pub(crate) fn fetch(&mut self, place: &TopicPartition, offset: i64) -> Result<Vec<Batch>> {
+        self.fetch_by_id(place, Uuid::nil(), offset)
+    }
+
+    /// As [`Self::fetch`], but a broker that has another topic of this name refuses. With the nil id, the name decides.
+    pub(crate) fn fetch_by_id(&mut self, place: &TopicPartition, id: Uuid, offset: i64) -> Result<Vec<Batch>> {
+        let version = if id.is_nil() {
+            VERSION_WITH_NAMES
+        } else {
+            FETCH_VERSION_WITH_IDS
+        };
         let leader = self.partition(place)?.leader;
         let partition = FetchPartition::default()
             .with_partition(place.1)
@@ -130,6 +142,7 @@ impl Probe {
             .with_partition_max_bytes(FETCH_BYTES);
         let topic = FetchTopic::default()
             .with_topic(topic_name(&place.0))
+            .with_topic_id(id)
             .with_partitions(vec![partition]);
         let request = FetchRequest::default()
             .with_replica_id((-1).into())
@@ -140,7 +153,7 @@ impl Probe {
             place.0, place.1
         );
         let bytes = self.ask(async |brokers| {
-            let response = brokers.call_up_to(leader, &request, VERSION_WITH_NAMES).await?;
+            let response = brokers.call_up_to(leader, &request, version).await?;
             let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
             let partition = partition.with_context(|| format!("{what}: the response has no partition"))?;
             accepted(&what, partition.error_code, None)?;

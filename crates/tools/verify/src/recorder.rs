@@ -217,6 +217,7 @@ fn count(event: &Event, counters: &Counters) {
         Event::FaultBegan { .. } => (&counters.faults, 1),
         Event::Begin { .. }
         | Event::Sent(_)
+        | Event::Rebalanced { .. }
         | Event::Assigned { .. }
         | Event::Foreign { .. }
         | Event::OutOfRange { .. }

@@ -1,14 +1,21 @@
 //! Checks that a reader's offsets are consecutive (VIS-4). Readers without a group, and the reader that reads the log
 //! back after the test run, begin at offset 0.
 //!
-//! A member of a group may receive its last record again. During a rebalance, librdkafka (2.12) pauses partitions, and
-//! resumes after the last record that it counted as consumed. That count can be one less than the number of records
-//! that librdkafka has delivered. Readers without a group are never paused, so the check still detects a broker that
-//! repeats records.
+//! A member's first record after a rebalance may be its last one again. That is a fault of librdkafka (2.12), which no
+//! broker can prevent. It pauses all partitions, and resumes after the last record that it counted as consumed. That count
+//! can be one less than the number of records that it has delivered.
 
 use crate::event::ReaderKind;
-use crate::ledger::Ledger;
+use crate::ledger::{Ledger, MalformedHistory};
 use crate::violations::Property;
+
+/// Lets the member repeat one record of each partition.
+pub(crate) fn on_rebalance(ledger: &mut Ledger, reader: u16) -> Result<(), MalformedHistory> {
+    for position in &mut ledger.reader(reader)?.positions {
+        position.was_paused = true;
+    }
+    Ok(())
+}
 
 /// Checks that a record's offset directly follows the last offset that this reader received from the partition.
 pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset: u64) {
@@ -22,7 +29,7 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
         ReaderKind::Assigned | ReaderKind::Final => Some(position.next.unwrap_or(0)),
         ReaderKind::Member { .. } => position.next,
     };
-    let again = matches!(kind, ReaderKind::Member { .. }) && expected == offset.checked_add(1);
+    let again = std::mem::take(&mut position.was_paused) && expected == offset.checked_add(1);
     position.next = Some(offset.saturating_add(1));
     if again {
         return;

@@ -50,12 +50,11 @@ impl ExpectedLog {
         if offset == next && expected.map_or(is_unanswered, |expected| serial == Some(expected)) {
             return Ok(());
         }
-        // A broker that is cut off may not know of the deletion yet. So this is an error only if it lasts.
-        ensure!(
-            !is_old,
-            "offset {offset} holds a record of the deleted topic of this name"
-        );
         let (property, words) = match expected {
+            _ if is_old => (
+                Property::Ack4,
+                format!("offset {offset} holds a record of the deleted topic of this name"),
+            ),
             _ if offset != next => (
                 Property::Vis4,
                 format!("a reader got offset {offset} instead of {next}"),
@@ -99,7 +98,7 @@ mod tests {
         assert_eq!(verdict(2, 2, Some(11)), Some(Some(Property::Ack1)));
         assert_eq!(verdict(1, 1, Some(10)), Some(Some(Property::Ack4)));
         assert_eq!(verdict(1, 1, None), Some(Some(Property::Ack4)));
-        assert_eq!(verdict(0, 0, Some(3)), Some(None));
+        assert_eq!(verdict(0, 0, Some(3)), Some(Some(Property::Ack4)));
         assert!(log.on_acknowledged(3, 14..15).unwrap_err().is::<Violation>());
     }
 }

@@ -7,11 +7,12 @@ use admin::error_advice::accepted;
 use admin::groups::{TopicPartition, commit_offsets, committed_offsets};
 use admin::message_fields::{produce_request, produced_in};
 use anyhow::{Context as _, Result, ensure};
+use history::Property;
 use records::{BatchBuilder, NewRecord};
 use types::TimestampMs;
 
 use super::rounds::Administrator;
-use crate::probe::VERSION_WITH_NAMES;
+use crate::probe::{VERSION_WITH_NAMES, Violation};
 
 /// The size of a round's writes. With ten records in a batch, most DeleteRecords requests end inside a batch.
 const BATCHES: usize = 3;
@@ -41,17 +42,19 @@ impl Administrator {
             self.persist(|this| this.read(&place))
                 .with_context(|| format!("partition {index}"))?;
         }
-        // A deposed coordinator may answer with old offsets, so a difference counts only if it lasts.
         self.persist(|this| {
             let found = this
                 .probe
                 .ask(async |brokers| committed_offsets(brokers, &this.name).await)?;
             let found: BTreeMap<_, _> = found.into_iter().map(|(place, found)| (place, found.offset)).collect();
-            ensure!(
-                found == this.committed,
-                "the group has the offsets {found:?} instead of {:?}",
-                this.committed
-            );
+            let words = format!("the group has the offsets {found:?} instead of {:?}", this.committed);
+            let has_all = this
+                .committed
+                .iter()
+                .all(|(place, offset)| found.get(place) == Some(offset));
+            ensure!(has_all, Violation(Property::Grp1, words));
+            // The coordinator removes a deleted topic's offsets when it learns of the deletion, which META lets take longer.
+            ensure!(found == this.committed, words);
             Ok(())
         })
     }
@@ -81,6 +84,7 @@ impl Administrator {
     }
 
     fn read(&mut self, place: &TopicPartition) -> Result<()> {
+        let id = *self.ids.last().context("the topic was never created")?;
         let log = self.logs.entry(place.1).or_default();
         let (expected, found) = (log.offsets(), self.probe.offsets(place)?);
         // Every DeleteRecords is repeated until it is confirmed, so no leader may start earlier (DEL-3).
@@ -91,7 +95,7 @@ impl Administrator {
         let mut next = expected.start;
         while next < expected.end {
             let from = next;
-            for batch in self.probe.fetch(place, from)? {
+            for batch in self.probe.fetch_by_id(place, id, from)? {
                 for record in batch.records()? {
                     let record = record?;
                     if record.offset.0 >= from {

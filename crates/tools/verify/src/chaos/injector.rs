@@ -124,7 +124,14 @@ impl Injector {
             }
         };
         let is_repaired = damaged.is_none_or(|damaged| self.is_repaired(number, &damaged, stop));
-        Ok(is_repaired && self.has_recovered(number, &fault, stop))
+        let (plan, recorder) = (self.plan.clone(), self.recorder.clone());
+        Ok(std::thread::scope(|scope| {
+            // A former coordinator may not know of its successor yet (GRP-1). The thread keeps the recovery time exact.
+            if self.side.has_groups {
+                scope.spawn(move || note_offsets(&plan, &recorder));
+            }
+            is_repaired && self.has_recovered(number, &fault, stop)
+        }))
     }
 
     fn draw(&mut self, partition: u32, transaction_coordinator: Option<i32>) -> Option<Fault> {
@@ -275,13 +282,8 @@ impl Injector {
                 return false;
             }
         }
-        // Read the groups' committed offsets now. All replicas are in sync, so the response can't come from a former
-        // coordinator with stale offsets.
-        if self.side.has_groups
-            && let Err(error) = note_committed(&self.plan, &self.recorder)
-        {
-            let text = format!("reading the committed offsets failed: {error:#}");
-            self.recorder.record(Event::Note { text });
+        if self.side.has_groups {
+            note_offsets(&self.plan, &self.recorder);
         }
         self.clients_make_progress(number, fault, stop)
     }
@@ -307,6 +309,13 @@ impl Injector {
             }
         }
         true
+    }
+}
+
+fn note_offsets(plan: &Plan, recorder: &Recorder) {
+    if let Err(error) = note_committed(plan, recorder) {
+        let text = format!("reading the committed offsets failed: {error:#}");
+        recorder.record(Event::Note { text });
     }
 }
 
