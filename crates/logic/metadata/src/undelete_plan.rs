@@ -1,7 +1,8 @@
 //! Decides whether a kept topic can come back whole, and from which logs.
 //!
 //! UNDO-2: an undelete returns every acknowledged record at its offset, with the configs, or refuses and says what is
-//! missing. The proof for a partition is a whole log of its last ISR or ELR.
+//! missing. The proof for a partition is a whole log of its last ISR or ELR, or of a witness. Damaged logs of those replicas
+//! are a proof together, if they can repair each other.
 //!
 //! All kept logs become replicas again, so nothing is copied. They were replicas of each other, and a follower
 //! truncates only what it would have truncated without the deletion.
@@ -12,8 +13,8 @@ use serde::Serialize;
 use thiserror::Error;
 
 use crate::proto::{
-    KeptLog, KeptLogState, KeptTopic, OpenTransaction, Outlook, Partition, RescuedPartition, TierMark, TieredLog,
-    TransactionFate,
+    DamagedOffsets, FormerLog, KeptLog, KeptLogState, KeptTopic, OpenTransaction, Outlook, Partition, RescuedPartition,
+    TierMark, TieredLog, TransactionFate,
 };
 
 /// Why a partition may not come back as it was. Each needs the operator's word.
@@ -118,6 +119,8 @@ pub struct UndeletePlan {
     pub spans: Vec<Span>,
     /// The transactions that were open at the deletion.
     pub transactions: Vec<Unfinished>,
+    /// The size of the records whose checksums weren't verified, in the logs that will lead.
+    pub unread_bytes: u64,
 }
 
 /// Plans an undelete. `answers` has the logs of each broker that has answered.
@@ -183,8 +186,15 @@ impl UndeletePlan {
     }
 
     fn add(&mut self, partition: &Partition, mut copies: Vec<(i32, &KeptLog)>) {
+        let former = partition.former_members.iter();
+        let witnesses = Vec::from_iter(former.filter(|it| it.log() == FormerLog::Synced).map(|it| it.broker_id));
+        // The ISR comes first, because the others may have missed a DeleteRecords.
+        let ranks = [&partition.isr, &partition.elr, &witnesses];
+        let was_current = |broker: &i32| ranks.iter().any(|members| members.contains(broker));
+        let current = Vec::from_iter(copies.iter().copied().filter(|(broker, _)| was_current(broker)));
         let doubt = |&(broker, log): &(i32, &KeptLog)| match log.state() {
-            KeptLogState::Whole if partition.isr.contains(&broker) || partition.elr.contains(&broker) => None,
+            KeptLogState::Whole if was_current(&broker) => None,
+            KeptLogState::Damaged if was_current(&broker) && is_repairable(log, &current) => None,
             KeptLogState::Whole => Some(Doubt::NotInSync),
             KeptLogState::NoNote => Some(Doubt::NoNote),
             KeptLogState::EndUnknown => Some(Doubt::EndUnknown),
@@ -192,11 +202,14 @@ impl UndeletePlan {
             KeptLogState::Damaged => Some(Doubt::Damaged),
         };
         let last_epoch = copies.iter().map(|(_, log)| log.last_epoch).max().unwrap_or(0);
-        // The ISR comes first, because a member of the ELR may have missed a DeleteRecords.
-        for members in [&partition.isr, &partition.elr] {
-            let is_proof = |copy: &(i32, &KeptLog)| members.contains(&copy.0) && doubt(copy).is_none();
-            if copies.iter().any(is_proof) {
-                copies.retain(is_proof);
+        for state in [KeptLogState::Whole, KeptLogState::Damaged] {
+            for members in ranks {
+                let is_proof = |copy: &(i32, &KeptLog)| {
+                    members.contains(&copy.0) && copy.1.state() == state && doubt(copy).is_none()
+                };
+                if copies.iter().any(is_proof) {
+                    copies.retain(is_proof);
+                }
             }
         }
         // The controller elects the same log.
@@ -216,12 +229,31 @@ impl UndeletePlan {
             end_offset: log.log_end_offset,
             retained_from: log.retained_from,
         }));
+        self.unread_bytes += leader.map_or(0, |(_, log)| log.unread_bytes);
+        let holders = Vec::from_iter(copies.iter().map(|(broker, _)| *broker));
+        let whole = current.iter().filter(|(_, log)| log.state() == KeptLogState::Whole);
         self.partitions.push(RescuedPartition {
-            holders: copies.iter().map(|(broker, _)| *broker).collect(),
-            others: Vec::new(),
+            others: whole
+                .map(|(broker, _)| *broker)
+                .filter(|it| !holders.contains(it))
+                .collect(),
+            holders,
             last_epoch,
         });
     }
+}
+
+/// Whether one of the `current` logs has a good copy of each damaged part of `log`.
+fn is_repairable(log: &KeptLog, current: &[(i32, &KeptLog)]) -> bool {
+    let has = |other: &KeptLog, part: &DamagedOffsets| {
+        let is_apart = |it: &DamagedOffsets| it.end_offset <= part.start_offset || part.end_offset <= it.start_offset;
+        (other.state() == KeptLogState::Whole || !other.damaged.is_empty())
+            && other.log_start_offset <= part.start_offset.max(log.log_start_offset)
+            && part.end_offset <= other.log_end_offset
+            && other.damaged.iter().all(is_apart)
+    };
+    let has_copy = |part: &DamagedOffsets| current.iter().any(|(_, other)| has(other, part));
+    !log.damaged.is_empty() && log.damaged.iter().all(has_copy)
 }
 
 impl TierMark {

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::convert::Infallible;
+use std::sync::atomic::Ordering;
 
 use types::{BootId, ProducerId, TimestampMs, TopicPartition};
 
@@ -33,6 +34,8 @@ impl LogManager {
         now: TimestampMs,
         threads: RecoveryThreads,
     ) -> Result<FoundLogs, LogManagerError> {
+        self.has_threads
+            .store(threads != RecoveryThreads::Caller, Ordering::Relaxed);
         self.find_set_aside()?;
         let mut listings: Vec<Listing> = self.directories.iter().map(|_| Listing::default()).collect();
         self.in_each(|at, _, _| {

@@ -20,6 +20,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -82,6 +83,8 @@ pub struct LogManager {
     /// Logs that couldn't be opened at startup because their directory was full.
     pub(super) unopened: Mutex<BTreeMap<(TopicIdPartition, usize), UnopenedLog>>,
     pub(super) set_aside: Mutex<SetAsideLogs>,
+    /// Whether work on many logs may start threads. A simulation has none.
+    pub(super) has_threads: AtomicBool,
 }
 
 impl LogManager {
@@ -112,6 +115,7 @@ impl LogManager {
             incarnation: Mutex::default(),
             unopened: Mutex::default(),
             set_aside: Mutex::default(),
+            has_threads: AtomicBool::new(false),
             directories,
         };
         logs.check_usable()?;
@@ -357,7 +361,7 @@ impl LogManager {
             self.unopened.lock().remove(&(id, at));
             leaving.push((id, name));
         }
-        self.journal(at)?.release(&leaving)?;
+        self.release_all(at, &leaving)?;
         self.journal(at)?.erase();
         let names: Vec<(&TopicPartition, Uuid)> = partitions.iter().map(|(name, id)| (name, id.0)).collect();
         let retired = self.open_directory(at)?.retire_partitions(&names)?;

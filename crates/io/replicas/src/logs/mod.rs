@@ -21,6 +21,7 @@ mod unclaimed;
 mod unmounted;
 mod unopened;
 
+pub(crate) use kept::Inspection;
 pub use log_manager::{FoundLog, FoundLogs, LogManager};
 pub use log_manager_error::LogManagerError;
 pub use recovery_threads::RecoveryThreads;

@@ -3,6 +3,7 @@
 //! RESCUE-2: a set-aside log is first claimed for a new topic id, durably. It keeps its place until the metadata has
 //! that topic. So a rescue can be interrupted at any point. The broker then either finishes it, or keeps the log aside.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use metadata::proto::{EpochStart, LogSummary};
@@ -28,6 +29,11 @@ impl LogManager {
             Some((TopicIdPartition { topic_id, partition }, *at, log.clone()))
         });
         claimed.collect()
+    }
+
+    /// The replicas whose logs are claimed, and not yet in their places.
+    pub(crate) fn claimed_replicas(&self) -> BTreeSet<TopicIdPartition> {
+        self.claimed_logs().into_iter().map(|(id, ..)| id).collect()
     }
 
     fn input_for(&self, at: usize, log: &SetAsideLog, now: TimestampMs) -> Result<OpenInput, LogManagerError> {

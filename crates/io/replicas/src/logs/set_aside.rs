@@ -3,15 +3,19 @@
 //! `manager::moved_logs` and `manager::kept_logs`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 
 use storage::{CheckpointedOffsets, DirectoryRemoval, SetAsideLog, SetAsideNote};
 use types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
 
-use super::{FoundLog, LogManager, LogManagerError};
+use super::{FoundLog, LogManager, LogManagerError, on_threads};
 
 /// The notes of at most this many logs are synced. With thousands of logs, the syncs would delay the start by minutes.
 const SYNCED_NOTES_MAX: usize = 100;
+/// The logs of a deleted topic that are synced at the same time. Their syncs share the disk's commits.
+const SYNCS_AT_ONCE: usize = 64;
 
 /// The logs that are set aside, by path, each with the index of its data directory.
 #[derive(Debug, Default)]
@@ -76,29 +80,67 @@ impl LogManager {
                 leaving.push((id, &note.partition));
             }
         }
-        self.journal(at)?.release(&leaving)?;
-        let directory = self.open_directory(at)?;
+        self.release_all(at, &leaving)?;
+        let (directory, journal) = (self.open_directory(at)?, self.journal(at)?);
+        // A note's end offset includes records that the journal doesn't have yet.
+        let unsynced = Vec::from_iter(notes.iter().filter(|note| is_promised(note)).filter_map(|note| {
+            let from = note.offsets?.recovery_point;
+            (note.kept?.end? > from).then(|| (directory.partition_path(&note.partition), from))
+        }));
+        on_threads(self.sync_threads(unsynced.len()), &unsynced, |(path, from)| {
+            match journal.sync_log(path, *from) {
+                // A full disk must not prevent a deletion.
+                Err(error) if error.is_passing() => Ok(()),
+                synced => synced,
+            }
+        })?;
         notes.iter().for_each(|note| directory.release_name(&note.partition));
         let with_path = |note: SetAsideNote| (directory.partition_path(&note.partition), note);
-        self.set_paths_aside(at, notes.into_iter().map(with_path).collect())?;
+        self.set_paths_aside(at, &Vec::from_iter(notes.into_iter().map(with_path)))?;
         if awaited {
             self.catch_up_unless_waiting(at);
         }
         failure.map_or(Ok(()), Err)
     }
 
+    /// Releases logs from the journal of directory `at`, which may sync each of them. Blocks on the disk.
+    pub(super) fn release_all(
+        &self,
+        at: usize,
+        logs: &[(TopicIdPartition, &TopicPartition)],
+    ) -> Result<(), LogManagerError> {
+        let (journal, threads) = (self.journal(at)?, self.sync_threads(logs.len()));
+        let parts = Vec::from_iter(logs.chunks(logs.len().div_ceil(threads).max(1)));
+        on_threads(threads, &parts, |part| journal.release(part))?;
+        Ok(())
+    }
+
+    /// The number of threads for the syncs of this many logs. A few logs aren't worth one.
+    fn sync_threads(&self, logs: usize) -> usize {
+        if self.has_threads.load(Ordering::Relaxed) {
+            (logs / 4).clamp(1, SYNCS_AT_ONCE)
+        } else {
+            1
+        }
+    }
+
     /// Sets directories aside that the partition count of directory `at` doesn't include.
-    pub(crate) fn set_paths_aside(&self, at: usize, logs: Vec<(PathBuf, SetAsideNote)>) -> Result<(), LogManagerError> {
+    pub(crate) fn set_paths_aside(&self, at: usize, logs: &[(PathBuf, SetAsideNote)]) -> Result<(), LogManagerError> {
         if logs.is_empty() {
             return Ok(());
         }
         let directory = self.open_directory(at)?;
         let sync = logs.len() <= SYNCED_NOTES_MAX;
+        let threads = self.sync_threads(logs.iter().filter(|(_, note)| is_promised(note)).count());
+        let Ok(results) = on_threads(threads, logs, |(path, note)| {
+            // A reassignment or a deletion waits for syncs only if its topic relies on them. A moved log that loses its note
+            // is left to the operator.
+            let sync = is_promised(note) || (sync && note.moved.is_none() && note.kept.is_none());
+            Ok::<_, Infallible>(directory.set_aside(path, note.clone(), sync))
+        });
         let (mut done, mut failure) = (Vec::new(), None);
-        for (path, note) in logs {
-            // A reassignment or a deletion must not wait for syncs. A moved log that loses its note is left to the operator.
-            let sync = sync && note.moved.is_none() && note.kept.is_none();
-            match directory.set_aside(&path, note, sync) {
+        for result in results {
+            match result {
                 Ok(log) => done.push(log),
                 Err(error) => failure = Some(error),
             }
@@ -237,6 +279,10 @@ impl LogManager {
             report(all.unsettled().map(|(_, log)| log).collect());
         }
     }
+}
+
+fn is_promised(note: &SetAsideNote) -> bool {
+    note.kept.is_some_and(|kept| kept.is_promised)
 }
 
 /// Logs one warning for each topic and reason.

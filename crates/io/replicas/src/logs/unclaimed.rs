@@ -25,7 +25,7 @@ impl LogManager {
                     unclaimed.push((copy.path, SetAsideNote::new(copy.partition, copy.topic_id, reason)));
                 }
             }
-            match self.set_paths_aside(at, unclaimed) {
+            match self.set_paths_aside(at, &unclaimed) {
                 // A full disk must not prevent the start. The next start tries again.
                 Err(error) if error.is_full() => Ok(()),
                 done => done,
@@ -61,7 +61,7 @@ impl LogManager {
         }
         if directory.segment_bytes(&path)? > 0 || directory.has_damaged_bytes(&path)? {
             let note = SetAsideNote::new(partition.clone(), found, "a new log needed the name of its directory");
-            return self.set_paths_aside(at, vec![(path, note)]);
+            return self.set_paths_aside(at, &[(path, note)]);
         }
         if found.is_none() || found != reused {
             directory.discard(&path)?;

@@ -46,7 +46,7 @@ impl LogManager {
         let released = self
             .journal(at)
             .and_then(|it| Ok(it.release(&[(id, &note.partition)])?));
-        if let Err(error) = released.and_then(|()| self.set_paths_aside(at, vec![(path, note)])) {
+        if let Err(error) = released.and_then(|()| self.set_paths_aside(at, &[(path, note)])) {
             logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
         }
         kept

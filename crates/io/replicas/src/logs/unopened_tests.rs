@@ -215,10 +215,7 @@ fn the_log_of_a_deleted_topic_needs_no_room_for_the_journals_records() {
     let disk = with_records_in_the_journal();
     disk.fail(Operation::Write, "/two/a-0/0000", io::ErrorKind::StorageFull);
     let (logs, _) = life(&disk);
-    let kept = Some(KeptNote {
-        end: None,
-        is_synced: false,
-    });
+    let kept = Some(KeptNote::default());
     let note = SetAsideNote::new(name, Some(id.topic_id), "deleted");
     logs.set_aside(1, vec![SetAsideNote { kept, ..note }]).unwrap();
     assert_eq!(logs.directory_of_unopened(id), None);

@@ -25,11 +25,14 @@ impl ReplicaManager {
         if *self.sorted_out.lock() || self.logs.any_offline() {
             return;
         }
+        let claimed = self.logs.claimed_replicas();
         let (hosted, found) = (self.hosted.read(), self.found.lock());
         let has_log = |id: &TopicIdPartition| {
             found.contains_key(id) || hosted.contains_key(id) || self.logs.directory_of_unopened(*id).is_some()
         };
-        let lost = image.partitions_of(self.shared.local).filter(|id| !has_log(id));
+        let lost = image
+            .partitions_of(self.shared.local)
+            .filter(|id| !has_log(id) && !claimed.contains(id));
         self.shared.damage.lost.lock().extend(lost);
     }
 

@@ -89,7 +89,7 @@ impl ReplicaManager {
         let mut end = partition.begin_end_copy(from, file_system, path.clone())?;
         let note = SetAsideNote::new(name, Some(id.topic_id), reason).with_offsets(end.offsets);
         let kept =
-            fill(partition, &mut end).and_then(|()| Ok(self.logs.set_paths_aside(directory, vec![(path, note)])?));
+            fill(partition, &mut end).and_then(|()| Ok(self.logs.set_paths_aside(directory, &[(path, note)])?));
         if kept.is_err() {
             // If this fails too, the next startup deletes the copy.
             let _ = end.copy.abandon();

@@ -78,6 +78,7 @@ impl ReplicaManager {
     }
 
     pub(super) fn missing_logs(&self, image: &MetadataImage) -> MissingLogs {
+        let claimed = self.logs.claimed_replicas();
         let (hosted, found) = (self.hosted.read(), self.found.lock());
         let mut missing = MissingLogs::default();
         for id in image.partitions_of(self.shared.local) {
@@ -86,7 +87,7 @@ impl ReplicaManager {
             };
             // A missing log is expected if the partition is new, or if a reassignment is adding this replica.
             let is_coming = registration.is_new() || registration.adding.contains(&self.shared.local);
-            let is_here = found.contains_key(&id) || hosted.contains_key(&id);
+            let is_here = found.contains_key(&id) || hosted.contains_key(&id) || claimed.contains(&id);
             if is_coming || is_here || self.logs.directory_of_unopened(id).is_some() {
                 continue;
             }

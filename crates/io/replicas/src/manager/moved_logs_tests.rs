@@ -67,7 +67,7 @@ impl Remaining {
         self.lone
             .replicas
             .logs
-            .set_paths_aside(0, vec![(to.into(), note)])
+            .set_paths_aside(0, &[(to.into(), note)])
             .unwrap();
     }
 

@@ -81,7 +81,7 @@ impl ReplicaManager {
             };
             match fate_of(&image, local, log) {
                 fate @ LogFate::Kept { .. } => Some(SetAsideNote {
-                    kept: kept_note(fate, Some(end)),
+                    kept: kept_note(fate, Some(end), partition.log_offsets().promise.is_binding()),
                     ..note_of(partition, TOPIC_KEPT)
                 }),
                 LogFate::SetAside(_) if set_aside.contains(&log.id.topic_id) => {
@@ -236,7 +236,7 @@ impl ReplicaManager {
                 ending: None,
                 note: reason_of(fate).map(|reason| SetAsideNote {
                     moved,
-                    kept: kept_note(fate, Some(end)),
+                    kept: kept_note(fate, Some(end), found.synced_from.is_some()),
                     ..found.into_note(id, reason)
                 }),
             });
@@ -268,7 +268,7 @@ impl ReplicaManager {
             });
             let note = reason_of(fate).map(|reason| SetAsideNote {
                 moved,
-                kept: kept_note(fate, None),
+                kept: kept_note(fate, None, false),
                 ..note(reason)
             });
             retiring.entry(directory).or_default().push(Retiring {
@@ -430,11 +430,12 @@ fn reason_of(fate: LogFate) -> Option<&'static str> {
     }
 }
 
-fn kept_note(fate: LogFate, end: Option<Offset>) -> Option<KeptNote> {
+fn kept_note(fate: LogFate, end: Option<Offset>, is_promised: bool) -> Option<KeptNote> {
     let LogFate::Kept { is_clean } = fate else { return None };
     Some(KeptNote {
         end: end.filter(|_| is_clean),
         is_synced: false,
+        is_promised,
     })
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use metadata::MetadataImage;
 use metadata::proto::{Config, ConfigEntry, LogSummary};
-use storage::{Retention, SetAsideLog};
+use storage::{LogConfig, Retention, SetAsideLog};
 use thiserror::Error;
 use types::{TopicId, TopicIdPartition, TopicPartition};
 
@@ -44,6 +44,10 @@ impl ReplicaManager {
     /// The retention of a topic that returns with its `kept` configuration and these overrides.
     #[must_use]
     pub fn retention_with(&self, kept: &[Config], overrides: &[ConfigEntry]) -> Retention {
+        self.log_config_with(kept, overrides).retention()
+    }
+
+    pub(super) fn log_config_with(&self, kept: &[Config], overrides: &[ConfigEntry]) -> Arc<LogConfig> {
         let entries = kept
             .iter()
             .map(|it| (&it.key, &it.value))
@@ -51,9 +55,7 @@ impl ReplicaManager {
         let configs = entries
             .filter_map(|(key, value)| Some((key.clone(), value.clone()?)))
             .collect();
-        resolve(&configs, &self.configs(&self.shared.image.load()))
-            .log
-            .retention()
+        resolve(&configs, &self.configs(&self.shared.image.load())).log
     }
 
     /// Describes set-aside logs, which would get `configs`.

@@ -8,10 +8,12 @@ use metadata::proto::{ConfigEntry, KeptLog, KeptTopic};
 use storage::{STALLED_AFTER, SetAsideLog};
 
 use super::{ReplicaManager, RescueError};
-use crate::logs::{LogManager, LogManagerError};
+use crate::logs::{Inspection, LogManager, LogManagerError};
 
 /// The logs that are handled at the same time. Their syncs share the disk's commits.
 const AT_ONCE: usize = 16;
+/// An inspection reads about this much of a topic's logs. Reading terabytes would prolong the outage by hours.
+const READ_BYTES: u64 = 256 << 20;
 
 impl ReplicaManager {
     /// Describes this broker's logs of a kept topic. They are synced first, so that the answer holds after a power cut.
@@ -23,12 +25,22 @@ impl ReplicaManager {
         topic: &KeptTopic,
         overrides: &[ConfigEntry],
     ) -> Result<Vec<KeptLog>, RescueError> {
-        let (retention, now) = (self.retention_with(&topic.configs, overrides), self.shared.clock.now());
+        let (config, now) = (self.log_config_with(&topic.configs, overrides), self.shared.clock.now());
+        let hosted = topic
+            .partitions
+            .iter()
+            .filter(|it| it.replicas.contains(&self.shared.local.0));
+        let inspection = Inspection {
+            retention: config.retention(),
+            is_compacted: config.compaction.is_some(),
+            read_bytes: READ_BYTES / hosted.count().max(1) as u64,
+            now,
+        };
         self.with_kept(topic, None, move |logs, at, mut log| {
             if log.note.kept.is_some_and(|kept| !kept.is_synced) {
                 logs.sync_kept(at, &mut log, now)?;
             }
-            logs.inspect_kept(at, &log, retention, now)
+            logs.inspect_kept(at, &log, inspection)
         })
         .await
     }

@@ -58,6 +58,8 @@ pub struct KeptNote {
     pub end: Option<Offset>,
     /// Whether the records and the note survive a power cut.
     pub is_synced: bool,
+    /// Whether they must survive one from the deletion on, because the topic syncs its writes. This isn't stored.
+    pub is_promised: bool,
 }
 
 /// A log that is set aside.
@@ -160,6 +162,7 @@ impl SetAsideNote {
             kept: value("kept.synced").map(|synced| KeptNote {
                 end: offset("kept.end"),
                 is_synced: synced == "true",
+                is_promised: false,
             }),
             rescue_id: value("rescue.id").and_then(TopicId::parse),
         })

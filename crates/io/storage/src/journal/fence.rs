@@ -93,7 +93,10 @@ impl Journal {
     }
 
     /// Syncs the segments with the offsets from `from` on. Only a log's first segment can have entries without having been synced.
-    fn sync_log(&self, directory: &Path, from: Offset) -> Result<(), LogError> {
+    ///
+    /// # Errors
+    /// `Storage` if the disk fails.
+    pub fn sync_log(&self, directory: &Path, from: Offset) -> Result<(), LogError> {
         let sync = |path: &Path| {
             let file = self.guarded.open(path, OpenMode::READ_WRITE);
             ignore_not_found(file.and_then(|file| file.sync_data())).during("sync", path)

@@ -61,7 +61,14 @@ impl PartitionRegistration {
     #[must_use]
     pub fn awaits_log_of(&self, broker: BrokerId) -> bool {
         let is_restoring = self.tier.as_ref().is_some_and(|mark| mark.is_restoring);
-        self.leader.is_none() && !is_restoring && self.former_log(broker) == Some(FormerLog::Doubtful)
+        let is_awaited = |log| log == FormerLog::Doubtful || self.is_returning();
+        self.leader.is_none() && !is_restoring && self.former_log(broker).is_some_and(is_awaited)
+    }
+
+    /// Whether the partition hasn't had a leader since its undelete or rescue. Its logs are still as they were inspected.
+    #[must_use]
+    pub fn is_returning(&self) -> bool {
+        self.undelete_epoch.0 > 0 && self.leader_epoch == self.undelete_epoch
     }
 
     /// Whether any replica is known to have all committed records.

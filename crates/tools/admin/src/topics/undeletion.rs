@@ -9,7 +9,8 @@ use anyhow::{Context as _, Result, bail};
 use config::topic_schema::turns_check_on;
 use metadata::proto::kept_call::Call;
 use metadata::proto::{
-    ClaimKept, ConfigEntry, KeptCall, KeptLog, KeptReply, KeptTopic, OutlookRequest, UndeleteTopicRequest,
+    ClaimKept, ConfigEntry, InspectedBroker, KeptCall, KeptLog, KeptReply, KeptTopic, OutlookRequest,
+    UndeleteTopicRequest,
 };
 use metadata::record::uuid_bytes;
 use metadata::undelete_plan::{Doubt, UndeletePlan, plan_undelete};
@@ -25,6 +26,7 @@ use crate::acls::{describe_acls, sentence};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
 use crate::groups::{RestoredGroup, offsets_at_deletion, restore_offsets};
+use crate::mirrors::bytes_text;
 use crate::printable::printable;
 use crate::words::join_ids;
 
@@ -139,6 +141,8 @@ fn losses(found: &[(i32, Doubt)]) -> Vec<String> {
 struct Inspection {
     kept: KeptTopic,
     logs: BTreeMap<i32, Vec<KeptLog>>,
+    /// The brokers that have a log.
+    inspected: Vec<InspectedBroker>,
 }
 
 async fn inspect(brokers: &mut Brokers, request: &UndeleteTopicRequest) -> Result<Inspection> {
@@ -148,17 +152,19 @@ async fn inspect(brokers: &mut Brokers, request: &UndeleteTopicRequest) -> Resul
         configs: request.configs.clone(),
     };
     let timeout = brokers.timeout().max(INSPECTION_WITHIN);
-    let (mut kept, mut logs) = (None, BTreeMap::new());
+    let (mut kept, mut logs, mut inspected) = (None, BTreeMap::new(), Vec::new());
     for (broker, reply) in send_to_all(brokers, "inspecting the kept logs", &call.request(), timeout).await {
         // A slow broker must not count as down, or accepting another loss would also give up its logs.
         let reply = reply.with_context(|| format!("broker {broker}"))?;
         // A broker that knows of another operator's undelete reports no logs.
         kept = kept.filter(|known: &KeptTopic| known.is_undeleted).or(reply.topic);
+        inspected.extend(reply.inspected.filter(|_| !reply.logs.is_empty()));
         logs.insert(broker, reply.logs);
     }
     Ok(Inspection {
         kept: kept.context("no broker is running")?,
         logs,
+        inspected,
     })
 }
 
@@ -176,7 +182,8 @@ impl Undeletion {
                 value: Some(value),
             });
         }
-        let Inspection { kept, logs } = inspect(brokers, &request).await?;
+        let Inspection { kept, logs, inspected } = inspect(brokers, &request).await?;
+        request.inspected = inspected;
         if options.replace && !kept.is_undeleted {
             let mut reply = ask_any(brokers, "looking up the name", preview(vec![options.name.clone()])).await?;
             request.replaced_id = reply.previews.pop().unwrap_or_default().topic_id;
@@ -233,6 +240,12 @@ impl Undeletion {
         if checked.lacks_brokers {
             plan.notes
                 .push("it gets fewer replicas than it had, because the cluster has too few brokers".to_owned());
+        }
+        if steps.unread_bytes > 0 {
+            plan.notes.push(format!(
+                "{} of its records weren't checked for damage. As in any topic, reads and the scrub will check them",
+                bytes_text(steps.unread_bytes)
+            ));
         }
         let old = kept.configs.iter().map(|it| (&it.key, &it.value));
         let configs = BTreeMap::from_iter(old.chain(request.configs.iter().map(|it| (&it.key, &it.value))));

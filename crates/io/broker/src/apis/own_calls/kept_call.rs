@@ -12,8 +12,8 @@ use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::kept_call::Call;
 use metadata::proto::{
-    ConfigEntry, ControlRequest, DeletionPreview, KeptCall, KeptReply, KeptTopic, ListedDeletion, Message, Outlook,
-    OutlookRequest, PreviewDeletionRequest, TierMark,
+    ConfigEntry, ControlRequest, DeletionPreview, InspectedBroker, KeptCall, KeptReply, KeptTopic, ListedDeletion,
+    Message, Outlook, OutlookRequest, PreviewDeletionRequest, TierMark,
 };
 use metadata::record::{uuid_bytes, uuid_from};
 use types::{BrokerId, ErrorCode, MetadataOffset, TopicId};
@@ -85,6 +85,10 @@ async fn answer(
         Call::Inspect(topic_id) => {
             let topic = kept_topic(broker, &topic_id).await?;
             if !topic.is_undeleted {
+                reply.inspected = Some(InspectedBroker {
+                    broker_id: broker.shared.local.0,
+                    broker_epoch: broker.shared.broker_epoch().0,
+                });
                 reply.logs = broker.replicas.inspect_kept(&topic, &configs).await.map_err(refusal)?;
                 let open = reply.logs.iter_mut().flat_map(|log| &mut log.open_transactions);
                 let open = Vec::from_iter(open.map(|open| (topic.id(), open)));

@@ -20,7 +20,7 @@ use crate::control::{ControlContext, Decision};
 use crate::image::{BrokerRegistration, MetadataImage};
 use crate::levels::{LevelMismatch, Release};
 use crate::proto::{
-    FormerLog, MetadataRecord, ProducerIds, RegisterBroker, RegisterBrokerRequest, RegisterBrokerResponse,
+    FormerLog, KeptTopic, MetadataRecord, ProducerIds, RegisterBroker, RegisterBrokerRequest, RegisterBrokerResponse,
 };
 
 /// Why a registration is refused.
@@ -92,9 +92,12 @@ pub fn register_broker(
 
     let unclean = unclean_partitions(image, request)?;
     let mut records = leave_leaderships(image, request, &unclean, context);
-    records.extend(unclean_records(image, id.0, |topic| match &unclean {
-        Unclean::All => true,
-        Unclean::Some(partitions) => partitions.iter().any(|it| it.topic_id == topic),
+    records.extend(unclean_records(image, id.0, |kept| {
+        let is_unclean = match &unclean {
+            Unclean::All => true,
+            Unclean::Some(partitions) => partitions.iter().any(|it| it.topic_id == kept.id()),
+        };
+        is_unclean && (is_doubtful(image, request) || !has_synced(request, kept))
     }));
     // The lost metadata may have had marks. Their objects stay, because no sweeper deletes in an ancestor (promise KEEP).
     if let Some(mut state) = image.bucket().filter(|_| request.has_seen_lost_metadata).cloned() {
@@ -209,6 +212,21 @@ fn has_other_directories(image: &MetadataImage, request: &RegisterBrokerRequest)
     registered.is_some() && request.previous_broker_epoch != registered
 }
 
+fn is_doubtful(image: &MetadataImage, request: &RegisterBrokerRequest) -> bool {
+    has_other_directories(image, request) || request.has_seen_lost_metadata
+}
+
+/// Whether the broker had synced all its logs of a deleted topic. If the name is a later topic's, those logs have their notes.
+fn has_synced(request: &RegisterBrokerRequest, kept: &KeptTopic) -> bool {
+    let synced = request.synced_topics.iter().filter(|topic| topic.name == kept.name);
+    let synced: BTreeSet<&i32> = synced.flat_map(|topic| &topic.partitions).collect();
+    let mut hosted = kept
+        .partitions
+        .iter()
+        .filter(|it| it.replicas.contains(&request.broker_id));
+    hosted.all(|partition| synced.contains(&partition.index))
+}
+
 fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) -> Result<Unclean, RegisterBrokerError> {
     if request.unclean_shutdown || has_other_directories(image, request) {
         return Ok(Unclean::All);
@@ -234,10 +252,12 @@ fn leave_leaderships(
         .iter()
         .filter_map(|topic| Some((image.topic(&topic.name)?.id, topic.partitions.iter().copied().collect())))
         .collect();
-    let is_doubtful = has_other_directories(image, request) || request.has_seen_lost_metadata;
+    let is_doubtful = is_doubtful(image, request);
     let log_of = |partition: TopicIdPartition| match synced.get(&partition.topic_id) {
         _ if is_doubtful => FormerLog::Doubtful,
         Some(indexes) if indexes.contains(&partition.partition.0) => FormerLog::Synced,
+        // The undelete has synced the log, and no leader has added to it.
+        _ if image.partition(partition).is_some_and(|it| it.is_returning()) => FormerLog::Synced,
         Some(_) | None => FormerLog::Unsynced,
     };
     let liveness = Liveness::without(image, id);

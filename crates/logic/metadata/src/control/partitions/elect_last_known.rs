@@ -64,7 +64,9 @@ pub fn elect_last_known(
         };
         let record = choose(image, id, &item.reports, context.defaults).and_then(|choice| {
             let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
-            elect_chosen(builder, choice)
+            // After an undelete, only an unclean election makes the leader end the open transactions.
+            let is_proven = choice.is_proven && !builder.partition().is_returning();
+            elect_chosen(builder, Choice { is_proven, ..choice })
         });
         if let Some(record) = record {
             records.push(record);
@@ -97,8 +99,11 @@ fn choose(
     let mut reports = current_reports(image, id, reports);
     let has_reported = |broker: BrokerId| reports.iter().any(|report| report.broker_id == broker.0);
     if !has_all_reports(partition, &has_reported) {
-        let choice =
-            has_majority_with_witness(partition, &has_reported).then(|| compare(image, id, &reports, defaults));
+        // The plan of an undelete has shown the longest log, so the election waits for each one that can lead.
+        let is_due = |broker: &BrokerId| !has_reported(*broker) && can_be_elected(image, id, *broker);
+        let waits = partition.is_returning() && partition.last_known_elr.iter().any(is_due);
+        let is_enough = !waits && has_majority_with_witness(partition, &has_reported);
+        let choice = is_enough.then(|| compare(image, id, &reports, defaults));
         return choice.flatten().filter(|choice| choice.is_proven);
     }
     // After an undelete or a rescue, the list names the logs of its plan.

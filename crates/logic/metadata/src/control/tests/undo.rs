@@ -422,7 +422,9 @@ fn kept_topics_give_way_on_a_disk_above_80_percent() {
 
 #[test]
 fn a_cancelled_reassignment_does_not_favour_an_expired_log_after_an_undelete() {
-    let mut cluster = Cluster::with_brokers(4, 2);
+    // From level 6 on, the plan's logs are known to be complete, so the longest one wins even if it has expired.
+    let mut cluster = Cluster::at(Level(5), 2);
+    (1..=4).for_each(|id| cluster.start(id, false));
     cluster.topic("t", &[1, 2, 3]);
     assert_eq!(cluster.reassign("t", Some(&[1, 2, 4])), ErrorCode::None);
     let kept = cluster.delete("t").unwrap();
@@ -434,4 +436,18 @@ fn a_cancelled_reassignment_does_not_favour_an_expired_log_after_an_undelete() {
     assert_eq!(cluster.reassign("t", None), ErrorCode::None);
     assert!(cluster.report(id, &[(1, -1, 68), (2, 0, 9), (3, 0, 4)]));
     assert_eq!(cluster.state(id).0, 2);
+}
+
+#[test]
+fn a_witness_is_a_proof_if_no_replica_was_eligible() {
+    let mut kept = with_topic().0.delete("t").unwrap();
+    let witness = proto::FormerMember {
+        broker_id: 2,
+        leader_epoch: 0,
+        log: proto::FormerLog::Synced.into(),
+    };
+    (kept.partitions[0].isr, kept.partitions[0].former_members) = (Vec::new(), vec![witness]);
+    let plan = plan(&kept, &[whole(9), whole(8), whole(4)]);
+    assert_eq!(plan.doubts, []);
+    assert_eq!(plan.partitions[0].holders, [2]);
 }

@@ -141,13 +141,13 @@ pub fn expire_kept_topics(
 pub(in crate::control) fn unclean_records(
     image: &MetadataImage,
     broker: i32,
-    is_unclean: impl Fn(TopicId) -> bool,
+    is_unclean: impl Fn(&KeptTopic) -> bool,
 ) -> Vec<MetadataRecord> {
     let open = image
         .kept_topics()
         .filter(|kept| !kept.is_undeleted && !kept.unclean_brokers.contains(&broker));
     let hosted = open.filter(|kept| kept.partitions.iter().any(|it| it.replicas.contains(&broker)));
-    let noted = hosted.filter(|kept| is_unclean(kept.id())).cloned().map(|mut kept| {
+    let noted = hosted.filter(|kept| is_unclean(kept)).cloned().map(|mut kept| {
         kept.unclean_brokers.push(broker);
         MetadataRecord::from(kept)
     });

@@ -1,9 +1,11 @@
 //! Creates the successor of a kept topic, whose logs the brokers have claimed. Its partitions start like rescued ones
 //! (RESCUE-1). The election is unclean, so the leaders end the open transactions.
 //!
+//! The inspected logs are its witnesses. So the first election treats a disk that is lost meanwhile like any missing disk.
+//!
 //! It writes no `RescuedTopic`, because the offsets of a replaced topic would then apply to the successor.
 
-use types::{BrokerId, ErrorCode, TopicId, TopicName};
+use types::{BrokerEpoch, BrokerId, ErrorCode, TopicId, TopicName};
 
 use super::assignment::{AssignmentError, check_replicas};
 use super::coordinator_topics::is_coordinator_topic;
@@ -15,8 +17,8 @@ use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MetadataImage, broker_ids, config_record, numbers};
 use crate::levels::Level;
 use crate::proto::{
-    BrokerIds, ConfigEntry, KeptTopic, MetadataRecord, Partition, RescuedPartition, SetTopicAsideRequest, TierMark,
-    Topic, UndeleteTopicRequest, UndeleteTopicResponse,
+    BrokerIds, ConfigEntry, FormerLog, FormerMember, KeptTopic, MetadataRecord, Partition, RescuedPartition,
+    SetTopicAsideRequest, TierMark, Topic, UndeleteTopicRequest, UndeleteTopicResponse,
 };
 use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes, uuid_from};
 use crate::schemas::is_registrys;
@@ -45,6 +47,7 @@ pub(in crate::control) fn undelete_topic(
     if !is_check && request.partitions.len() != kept.partitions.len() {
         return Err(invalid(format!("the topic had {} partitions", kept.partitions.len())));
     }
+    check_inspected(image, request)?;
     let (name, topic_id) = (TopicName::new(&request.name), &kept.successor_id);
     let mut records = free_name(image, &name, request)?;
     records.push(
@@ -108,6 +111,19 @@ pub(in crate::control) fn undelete_topic(
             replicas,
         },
     })
+}
+
+/// A broker that has restarted may have another disk, and the successor's partitions would never learn of that.
+fn check_inspected(image: &MetadataImage, request: &UndeleteTopicRequest) -> Result<(), ApiError> {
+    for inspected in &request.inspected {
+        let id = BrokerId(inspected.broker_id);
+        if image.broker(id).map(|broker| broker.epoch) != Some(BrokerEpoch(inspected.broker_epoch)) {
+            return Err(invalid(format!(
+                "broker {id} has restarted since its logs were inspected"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// The replicas of each partition. Other brokers take the places of those that were removed since the deletion.
@@ -209,7 +225,15 @@ fn successor_of(
             Vec::new()
         }
     };
+    let is_witness =
+        |id: &&i32| image.level() >= Level::ELECTIONS && (logs.holders.contains(id) || logs.others.contains(id));
+    let witnesses = replicas.iter().filter(is_witness).map(|id| FormerMember {
+        broker_id: *id,
+        leader_epoch: before.leader_epoch,
+        log: FormerLog::Synced.into(),
+    });
     Ok(Partition {
+        former_members: witnesses.collect(),
         index: before.index,
         leader: -1,
         leader_epoch,
