@@ -4,6 +4,7 @@ use crate::fabric::NodeId;
 use crate::faults::{Fault, FaultPlan, crash_kind};
 use crate::hosts::{End, Host};
 use crate::invariants::Violation;
+use crate::keeping::Danger;
 use crate::view::voters;
 use crate::world::World;
 
@@ -12,17 +13,22 @@ impl World {
     pub(crate) fn inflict(&mut self, fault: Fault) -> Result<(), Violation> {
         let allowed = match &fault {
             Fault::PowerCut(cuts) => self.may_cut_power(cuts.iter().map(|(node, _)| *node).collect()),
-            Fault::Wipe(..) | Fault::Restore(..) if self.keeping.is_undeleting() => false,
-            Fault::Wipe(node, _) if self.scenario.is_keeping() => self.may_harm_a_voter() && self.may_harm_all(*node),
-            Fault::Wipe(..) => self.may_wipe(),
+            Fault::Wipe(node, _) => self.may_harm_a_voter() && self.may_harm_all(*node),
             Fault::Restore(node, _) if self.hosts.get(node).is_none_or(|host| host.copy.is_none()) => false,
             Fault::Restore(node, _) if self.scenario.is_keeping() => {
                 self.has_sound_voters() && self.may_harm_all(*node)
             }
-            Fault::Restore(..) => self.may_wipe(),
+            Fault::Restore(..) => self.may_restore(),
             _ => true,
         };
-        if !allowed {
+        let leaves_kept_logs = || match &fault {
+            Fault::Wipe(node, _) | Fault::Restore(node, _) => self.try_give_up_kept_logs(*node, Danger::OtherDisk),
+            Fault::DiskFull(node, ..) | Fault::DiskError(node, ..) => {
+                self.try_give_up_kept_logs(*node, Danger::UntilInspected)
+            }
+            _ => true,
+        };
+        if !allowed || !leaves_kept_logs() {
             return Ok(());
         }
         self.look()?;
@@ -118,10 +124,11 @@ impl World {
         cuts.len() == 1
             && self.hosts.iter().all(|(node, host)| !host.dirty || cuts.contains(node))
             && self.all_in_sync()
+            && self.try_give_up_kept_logs(cuts[0], Danger::UntilInspected)
     }
 
-    /// Whether a disk may be wiped now. Every other host must have all data, including the metadata log.
-    fn may_wipe(&self) -> bool {
+    /// Whether a disk may be replaced with an old copy now. Every other host must have all data, including the metadata log.
+    fn may_restore(&self) -> bool {
         let views = self.views();
         let voting = voters(&views);
         views.len() == self.hosts.len()

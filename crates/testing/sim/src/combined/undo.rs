@@ -5,7 +5,6 @@ use admin::topics::{Accepted, UndeleteOptions};
 use types::{ErrorCode, Offset, TopicId};
 
 use super::course::{Course, TOPICS};
-use crate::faults::FaultPlan;
 use crate::features::Feature;
 use crate::mirror::{Actor, Crew, Outcome, Producer, ensure};
 use crate::procedures::{Interruption, Procedure, plan_undelete, rescue};
@@ -38,13 +37,6 @@ impl Course<'_, '_> {
     pub(super) fn delete_and_undelete(&mut self) -> Outcome {
         let (site, place, replace) = (self.home, self.any_topic(), self.one_in(2));
         self.calm()?;
-        // Kept logs aren't repaired, and a full disk erases them (UNDO-3).
-        let faults = self.world().scenario.faults;
-        self.world().scenario.faults = FaultPlan {
-            disks: false,
-            power: faults.power && self.world().scenario.synced,
-            ..faults
-        };
         self.readers.clear();
         self.world().queue.lock().conduct = Conduct::Away;
         if replace {
@@ -52,6 +44,7 @@ impl Course<'_, '_> {
         }
         self.sites.run_for(LAST_REQUEST_MS)?;
         let id = self.delete(place)?;
+        self.world().rely_on_kept_logs(id);
         let transactional_id = self.has(Feature::Transactions).then_some("namesake");
         let namesake = replace
             .then(|| self.create_namesake(place, transactional_id))
@@ -72,7 +65,6 @@ impl Course<'_, '_> {
             self.rescue_namesake(place, namesake)?;
         }
         self.sites.recover(site)?;
-        self.world().scenario.faults = faults;
         self.follow_successor(place)
     }
 
@@ -110,16 +102,8 @@ impl Course<'_, '_> {
     fn undelete(&mut self, id: TopicId, options: UndeleteOptions) -> Outcome {
         self.repeat("undelete", |world| {
             let planning = plan_undelete(world.connection(), id, options.clone());
-            let may_lose_power = world.scenario.faults.power;
             Some(Box::pin(async move {
-                let planned = planning.await?;
-                // UNDO-2 allows this refusal after a power cut right behind the deletion. The records must still be there.
-                let refusal = planned.undeletion.plan.doubts.check(Accepted::default()).err();
-                let accepted = Accepted {
-                    loss: may_lose_power && refusal.is_some_and(|it| it.to_string().contains("has lost its note")),
-                    ..Accepted::default()
-                };
-                let undeleted = planned.apply(accepted).await?;
+                let undeleted = planning.await?.apply(Accepted::default()).await?;
                 anyhow::ensure!(undeleted.unfinished.is_empty(), "{undeleted:?}");
                 Ok(())
             }))

@@ -72,7 +72,17 @@ impl World {
     /// Whether all replicas of this node may lose records.
     pub(crate) fn may_harm_all(&self, node: NodeId) -> bool {
         let image = self.invariants.newest();
-        image.is_some_and(|image| image.partitions_of(BrokerId(node)).all(|id| self.may_harm(node, id)))
+        let has_other_copy = |id| self.may_harm(node, id) || self.has_other_inspected_log(node, id);
+        image.is_some_and(|image| image.partitions_of(BrokerId(node)).all(has_other_copy))
+    }
+
+    /// An undeleted partition has no keeper before its first election. The logs that its plan has found stand in.
+    fn has_other_inspected_log(&self, node: NodeId, id: TopicIdPartition) -> bool {
+        let partition = self.invariants.newest().and_then(|image| image.partition(id));
+        partition.filter(|it| it.is_returning()).is_some_and(|partition| {
+            let mut others = partition.replicas.iter().filter(|other| other.0 != node);
+            others.any(|other| partition.relies_on(*other) && !self.is_harmed(other.0, id))
+        })
     }
 
     /// Whether a voter may lose its metadata. All nodes must vote, and have undamaged metadata.

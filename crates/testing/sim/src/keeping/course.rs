@@ -42,6 +42,8 @@ pub(crate) struct Keeping {
     pub(super) damaged_voters: BTreeSet<NodeId>,
     /// The offset indexes that were harmed, each with its host.
     pub(super) harmed_indexes: BTreeSet<(NodeId, PathBuf)>,
+    /// The replicas whose newest segment was cut between two batches. Only the checkpointed high watermark shows that.
+    pub(super) cut_logs: BTreeSet<(NodeId, TopicIdPartition)>,
     pub(super) identities: Vec<DamagedIdentity>,
     /// The partitions for which the administrator has requested `min.insync.replicas=1`.
     pub(super) lowered_min_isr: BTreeSet<String>,
@@ -61,11 +63,6 @@ impl Keeping {
     /// The settings of a node that starts now.
     pub(crate) fn settings(&self) -> String {
         format!("{SETTINGS}klamm.accept.metadata.loss={}\n", self.accepts_loss)
-    }
-
-    /// Whether an undelete relies on the logs that it has inspected.
-    pub(crate) fn is_undeleting(&self) -> bool {
-        self.ledger.lock().undo.is_running
     }
 
     /// Adds this workload's numbers to a report.

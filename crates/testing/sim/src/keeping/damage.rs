@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use rand::Rng;
 use rand::seq::IndexedRandom;
-use storage::{FileSystem, OpenMode};
+use storage::{Checkpoint, FileSystem, OpenMode};
 use types::{BrokerId, TopicIdPartition};
 
 use super::stored_log::{LOG_DIRS, Piece, Snapshot, has_suffix};
@@ -203,7 +203,13 @@ impl World {
         let around = headers.windows(3).find(|three| three[1] == header)?;
         let changed = header.leader_epoch.0 ^ i32::from(mask);
         let ascends = (around[0].leader_epoch.0..=around[2].leader_epoch.0).contains(&changed);
-        Some(ascends && header.next_offset() > disk.recovery_point(&log, &name).unwrap_or_default())
+        Some(
+            ascends
+                && header.next_offset()
+                    > disk
+                        .checkpointed(Checkpoint::RecoveryPoint, &log, &name)
+                        .unwrap_or_default(),
+        )
     }
 
     /// Whether this change of a base offset moves the batch within a gap, in a segment whose index is harmed too. Only that
@@ -239,11 +245,19 @@ impl World {
         let directory = disk.log(&name)?.directory;
         match self.dice.random_range(0..4) {
             3 => {
-                let pieces = disk.log(&name)?.pieces;
-                let piece = pieces.choose(&mut self.dice)?;
-                // Nothing on a disk shows that the newest whole batches are missing (docs/reference/promises.md, HEAL).
-                let is_newest = pieces.last().is_some_and(|last| last.file == piece.file);
-                let is_torn = is_newest || self.dice.random_bool(0.5);
+                let log = disk.log(&name)?;
+                let piece = log.pieces.choose(&mut self.dice)?;
+                let is_newest = log.pieces.last().is_some_and(|last| last.file == piece.file);
+                // A log that is cut at or above its checkpointed high watermark equals one that never got those batches.
+                let committed = disk.checkpointed(Checkpoint::HighWatermark, &log, &name);
+                let is_shown = piece
+                    .batch
+                    .as_ref()
+                    .is_some_and(|it| Some(it.header.base_offset) < committed);
+                let is_torn = (is_newest && !is_shown) || self.dice.random_bool(0.5);
+                if is_newest && !is_torn {
+                    self.keeping.cut_logs.insert((node, id));
+                }
                 let length = piece.position + usize::from(is_torn) * self.dice.random_range(1..61);
                 self.harm(node, &piece.file, Harm::Cut(length), "shortened segment");
             }
@@ -291,6 +305,11 @@ impl World {
         let root = Path::new(LOG_DIRS.choose(&mut self.dice)?);
         let is_wanted = |file: &Path| !file.to_string_lossy().contains("meta.properties") && !has_suffix(file, ".lock");
         let file = self.any_file(disk, root, is_wanted)?;
+        let mut cut = self.keeping.cut_logs.iter();
+        let is_only_evidence = cut.any(|(at, id)| *at == node && self.is_harmed(node, *id));
+        if is_only_evidence && file.ends_with(Checkpoint::HighWatermark.file_name()) {
+            return None;
+        }
         self.harm_file(node, disk, &file, "harmed directory checkpoint");
         Some(())
     }

@@ -51,3 +51,4 @@ mod watch;
 pub(crate) use administrator::{Action, Administrator};
 pub(crate) use course::{Keeping, live};
 pub(crate) use schedule::chaos;
+pub(crate) use undo::Danger;

@@ -89,9 +89,9 @@ impl Snapshot {
         Some(StoredLog { directory, pieces })
     }
 
-    /// The checkpointed recovery point of the log of this name.
-    pub(super) fn recovery_point(&self, log: &StoredLog, name: &str) -> Option<Offset> {
-        let content = self.read(&log.directory.with_file_name(Checkpoint::RecoveryPoint.file_name()));
+    /// The offset that a checkpoint file has for the log of this name.
+    pub(super) fn checkpointed(&self, checkpoint: Checkpoint, log: &StoredLog, name: &str) -> Option<Offset> {
+        let content = self.read(&log.directory.with_file_name(checkpoint.file_name()));
         let (topic, partition) = name.rsplit_once('-')?;
         let (prefix, mut lines) = (format!("{topic} {partition} "), str::from_utf8(&content).ok()?.lines());
         lines.find_map(|line| line.strip_prefix(&prefix)?.parse().ok().map(Offset))

@@ -27,12 +27,12 @@ pub(super) struct Undo {
     successors: BTreeMap<TopicId, TopicId>,
     /// The last configs of each topic.
     configs: BTreeMap<TopicId, ConfigMap>,
-    /// The kept logs whose files were harmed. An undelete reads no records, so it may not notice that.
+    /// The kept logs whose files were harmed.
     pub(super) harmed: BTreeSet<(NodeId, TopicId)>,
     /// The topics whose logs may be left to the operator: replaced ones, and those that an undelete has claimed.
     pub(super) may_stay: BTreeSet<TopicId>,
-    /// Whether an undelete relies on the logs that it has inspected. No disk is replaced meanwhile.
-    pub(super) is_running: bool,
+    /// The good logs of the topics that must return.
+    needed: BTreeMap<TopicId, NeededLogs>,
     /// The offset that the group has committed for each topic.
     pub(super) bookmarks: BTreeMap<TopicId, i64>,
     /// The end offset that each accepted plan has shown for a deleted topic.
@@ -40,7 +40,31 @@ pub(super) struct Undo {
     pub(super) counts: BTreeMap<&'static str, u64>,
 }
 
+/// The kept logs that have all acknowledged records of a topic.
+#[derive(Debug)]
+struct NeededLogs {
+    /// The nodes of each partition.
+    nodes: Vec<Vec<NodeId>>,
+    /// Whether a plan has found them. They are synced then, and the undelete fails if a full disk erases one.
+    are_inspected: bool,
+}
+
+/// How a fault can destroy a kept log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Danger {
+    /// The node gets an empty or an old disk.
+    OtherDisk,
+    /// A full disk erases the log (UNDO-3), or a fault loses its unsynced records.
+    UntilInspected,
+}
+
 impl Undo {
+    pub(super) fn rely_on(&mut self, id: TopicId, nodes: Vec<Vec<NodeId>>, are_inspected: bool) {
+        if !nodes.is_empty() {
+            self.needed.insert(id, NeededLogs { nodes, are_inspected });
+        }
+    }
+
     pub(super) fn count(&mut self, kind: &'static str) {
         *self.counts.entry(kind).or_default() += 1;
     }
@@ -117,6 +141,39 @@ impl Ledger {
 }
 
 impl World {
+    /// Keeps one good log of each partition until the deleted topic has returned.
+    pub(crate) fn rely_on_kept_logs(&self, id: TopicId) {
+        let kept = self.invariants.newest().and_then(|image| image.kept_topic(id));
+        let nodes = kept.iter().flat_map(|it| &it.partitions).map(|it| it.isr.clone());
+        self.keeping.ledger.lock().undo.rely_on(id, nodes.collect(), false);
+    }
+
+    /// Notes that the node may lose its kept logs. Returns false, and notes nothing, if that would be the loss of all copies.
+    pub(crate) fn try_give_up_kept_logs(&self, node: NodeId, danger: Danger) -> bool {
+        let mut ledger = self.keeping.ledger.lock();
+        let Undo { needed, harmed, .. } = &mut ledger.undo;
+        let image = self.invariants.newest();
+        needed.retain(|id, _| {
+            image
+                .and_then(|it| it.kept_topic(*id))
+                .is_some_and(|it| !it.is_undeleted)
+        });
+        let is_exposed = |logs: &NeededLogs| danger == Danger::OtherDisk || !logs.are_inspected;
+        let has_other = |(id, logs): (&TopicId, &NeededLogs)| {
+            let is_other = |it: &NodeId| *it != node && !harmed.contains(&(*it, *id));
+            let mut hit = logs.nodes.iter().filter(|it| is_exposed(logs) && it.contains(&node));
+            hit.all(|nodes| nodes.iter().any(is_other))
+        };
+        if !needed.iter().all(has_other) {
+            return false;
+        }
+        let exposed = needed.values_mut().filter(|logs| is_exposed(logs));
+        for nodes in exposed.flat_map(|logs| &mut logs.nodes) {
+            nodes.retain(|it| *it != node);
+        }
+        true
+    }
+
     /// Follows the deletions and undeletes of new metadata, before the ledger gets it.
     pub(super) fn watch_undo(&mut self, ledger: &mut Ledger, image: &MetadataImage) -> Result<(), Violation> {
         for kept in image.kept_topics() {

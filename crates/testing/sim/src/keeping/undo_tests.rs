@@ -2,21 +2,32 @@
 
 use std::path::Path;
 
+use admin::topics::{Accepted, UndeleteOptions};
 use bugs::Bug;
 use types::TopicId;
 
 use super::administrator::Action;
+use super::damage::Harm;
 use super::schedule::UNTIL_STARTED_MS;
-use super::scripted_tests::{Outcome, finds, keeps_the_promises};
+use super::scripted_tests::{Outcome, finds, keeps_the_promises, scenario};
 use super::stored_log::Snapshot;
+use super::tests::assert_kept;
 use super::undoer::{KINDS, SCRATCH};
+use crate::fabric::NodeId;
 use crate::faults::Fault;
+use crate::hosts::End;
 use crate::invariants::Violation;
-use crate::world::World;
+use crate::procedures::{PlannedUndelete, plan_undelete};
+use crate::run::run_with;
+use crate::world::{Scenario, World};
 
 /// Creates the topic with records and an offset.
 fn create(world: &mut World) -> Result<TopicId, Violation> {
-    world.administer(1, SCRATCH, Action::Create(vec![vec![1, 2, 3]], KINDS[0]))?;
+    create_on(world, &[1, 2, 3])
+}
+
+fn create_on(world: &mut World, replicas: &[NodeId]) -> Result<TopicId, Violation> {
+    world.administer(1, SCRATCH, Action::Create(vec![replicas.to_vec()], KINDS[0]))?;
     let (id, mut producer, mut undoer) = (world.first_partition(SCRATCH)?, world.producer(None), world.undoer());
     world.perform("the writes", async move {
         while undoer.set_bookmark().await.is_none() {}
@@ -122,5 +133,127 @@ fn a_new_batch_with_a_sequence_from_before_the_deletion_is_no_duplicate() {
             assert!(!producer.send(new, &[(2, true)]).await);
             assert!(producer.send(new, &[(2, true)]).await);
         })
+    });
+}
+
+fn plan(world: &mut World, id: TopicId) -> Result<PlannedUndelete, Violation> {
+    let options = UndeleteOptions {
+        name: SCRATCH.to_owned(),
+        ..UndeleteOptions::default()
+    };
+    let planning = plan_undelete(world.connection(), id, options);
+    Ok(world.perform("the plan", planning)?.unwrap())
+}
+
+fn write_one(world: &mut World) -> Result<TopicId, Violation> {
+    let (id, mut producer) = (world.first_partition(SCRATCH)?, world.producer(None));
+    assert!(world.perform("a write", async move { producer.send(id, &[(1, true)]).await })?);
+    Ok(id.topic_id)
+}
+
+/// Deletes a topic that has node 1 in its ISR, and node 2 in its ELR. Node 1 gets a copy of its disk without the last record.
+fn delete_with_one_in_sync(world: &mut World) -> Result<TopicId, Violation> {
+    create_on(world, &[1, 2])?;
+    world.shut_down(1, 20)?;
+    let copy = world.hosts[&1].disk.copy();
+    world.hosts.get_mut(&1).unwrap().copy = Some(copy);
+    world.wait_for_rest(20_000)?;
+    let id = write_one(world)?;
+    world.shut_down(2, UNTIL_STARTED_MS)?;
+    world.administer(1, SCRATCH, Action::Delete)?;
+    world.start_after(2, 20);
+    world.wait_for_rest(20_000).map(|()| id)
+}
+
+#[test]
+fn a_plan_ends_when_a_broker_returns_with_an_old_disk() {
+    keeps_the_promises(|world| {
+        let id = delete_with_one_in_sync(world)?;
+        let planned = plan(world, id)?;
+        world.on_restore(1);
+        world.end(1, End::Restore, 20);
+        world.wait_for_rest(20_000)?;
+        let applied = world.perform("the undelete", planned.apply(Accepted::default()))?;
+        let refusal = format!("{:#}", applied.unwrap_err());
+        assert!(refusal.contains("broker 1 has restarted"), "{refusal}");
+        assert!(undelete(world, id)?);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_disk_that_is_lost_before_the_first_election_does_not_lead() {
+    keeps_the_promises(|world| {
+        let id = delete_with_one_in_sync(world)?;
+        let applying = plan(world, id)?.apply(Accepted::default());
+        world.start_client(async move { drop(applying.await) });
+        world.wait("the topic doesn't return", |world| {
+            world.first_partition(SCRATCH).is_ok()
+        })?;
+        let (new, image) = (world.first_partition(SCRATCH)?, world.invariants.newest().unwrap());
+        assert_eq!(image.partition(new).unwrap().leader, None);
+        world.end(1, End::Wipe, 20);
+        world.wait("node 2 doesn't lead", |world| {
+            let mut replicas = world.replicas.iter();
+            replicas.any(|it| it.id == new && it.node == 2 && it.is_leader)
+        })
+    });
+}
+
+#[test]
+fn a_synced_topic_returns_after_a_power_cut_on_either_side_of_its_deletion() {
+    let script = |world: &mut World| {
+        let mut id = create_on(world, &[2])?;
+        for is_before in [false, false, false, true] {
+            if is_before {
+                world.inflict(Fault::PowerCut(vec![(2, 1_000)]))?;
+            }
+            world.administer(1, SCRATCH, Action::Delete)?;
+            if !is_before {
+                world.inflict(Fault::PowerCut(vec![(2, 20)]))?;
+            }
+            world.wait_for_rest(20_000)?;
+            assert_eq!(plan(world, id)?.undeletion.steps().doubts, [], "{is_before}");
+            assert!(undelete(world, id)?);
+            id = world.first_partition(SCRATCH)?.topic_id;
+        }
+        Ok(())
+    };
+    let synced = Scenario {
+        synced: true,
+        ..scenario(None)
+    };
+    assert_kept(1, &run_with(synced, 0, script));
+}
+
+/// Deletes a topic, and damages the records of these batches on nodes 1 and 2.
+fn delete_damaged(world: &mut World, batches: [usize; 2]) -> Result<TopicId, Violation> {
+    create_on(world, &[1, 2])?;
+    // A later write closes the segment, so that opening the log doesn't read it.
+    world.run_for(1_000)?;
+    let id = write_one(world)?;
+    world.administer(1, SCRATCH, Action::Delete)?;
+    world.run_for(2_000)?;
+    for (node, batch) in (1..).zip(batches) {
+        let disk = Snapshot::of(&world.hosts[&node].disk);
+        let mut files = disk.files_below(Path::new("/"));
+        files.retain(|it| {
+            it.to_string_lossy().contains(&id.0.simple().to_string()) && it.extension() == Some("log".as_ref())
+        });
+        let piece = files.iter().flat_map(|file| disk.pieces(file)).nth(batch).unwrap();
+        world.harm(node, &piece.file, Harm::Flip(piece.position + 65, 1), "flip");
+        world.keeping.ledger.lock().undo.harmed.insert((node, id));
+    }
+    Ok(id)
+}
+
+#[test]
+fn damaged_logs_return_only_if_each_record_has_a_good_copy() {
+    keeps_the_promises(|world| {
+        let id = delete_damaged(world, [3, 3])?;
+        assert!(!undelete(world, id)?);
+        let id = delete_damaged(world, [3, 9])?;
+        assert!(undelete(world, id)?);
+        Ok(())
     });
 }

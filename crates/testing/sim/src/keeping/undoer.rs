@@ -81,7 +81,6 @@ impl Undoer {
             } else if self.one_in(8) {
                 // The operator gives up after one run, which may leave claimed logs behind.
                 self.attempt(id).await;
-                self.ledger.lock().undo.is_running = false;
             } else {
                 self.undelete(id).await;
             }
@@ -110,7 +109,6 @@ impl Undoer {
             self.router.client.rest(1..150).await;
             ended = self.attempt(id).await;
         }
-        self.ledger.lock().undo.is_running = false;
         ended == Ended::Done
     }
 
@@ -179,15 +177,6 @@ impl Undoer {
     fn accept(&self, topic_id: TopicId, undeletion: &Undeletion) -> Result<(), &'static str> {
         undeletion.plan.doubts.check(ACCEPTED).map_err(|_| "refused undelete")?;
         let (mut ledger, plan) = (self.ledger.lock(), undeletion.steps());
-        let topic = ledger.image.as_ref().and_then(|image| image.kept_topic(topic_id));
-        let topic = topic.ok_or("undelete left out after the deadline")?;
-        for (before, logs) in topic.partitions.iter().zip(&plan.partitions) {
-            let is_keeper =
-                |node: &NodeId| !ledger.undo.harmed.contains(&(*node, topic_id)) && !before.removing.contains(node);
-            if !logs.holders.iter().any(is_keeper) {
-                return Err("undelete left out without a good copy");
-            }
-        }
         for open in &plan.transactions {
             if open.is_in_doubt() {
                 let partition = PartitionIndex(open.partition);
@@ -206,7 +195,8 @@ impl Undoer {
         let end = plan.spans.first().map(|span| (topic_id, span.end_offset));
         ledger.undo.planned_ends.extend(end);
         ledger.undo.may_stay.insert(topic_id);
-        ledger.undo.is_running = true;
+        let logs = plan.partitions.iter().map(|it| [&it.holders[..], &it.others].concat());
+        ledger.undo.rely_on(topic_id, logs.collect(), true);
         Ok(())
     }
 
