@@ -1,10 +1,12 @@
 //! The clusters of a run, and their ordinary faults. Node 1 is the only controller.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bucket::Bucket;
+use bytes::Bytes;
 use rand::Rng;
 use storage::testing::{Operation, Step};
 use types::{BrokerId, TimestampMs};
@@ -68,6 +70,9 @@ pub(crate) struct Trusting {
     pub(super) ledger: Ledger,
     /// The time from which points are judged. `None` while the cluster can't know of a loss, or the ledger doesn't.
     pub(super) judged_from: Option<TimestampMs>,
+    /// The objects that the bucket has lost or damaged since the last sweep, as they were. The cluster had seen each of them
+    /// there. Until it looks again, nothing can show that the backup's only copy is gone.
+    pub(super) lost_since_sweep: BTreeMap<String, Bytes>,
     /// The lines that the operator has added to the nodes' settings.
     pub(super) added: String,
     /// A broker whose bucket isn't the cluster's.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use tier::points::{POINTS, PointName, spare_name};
 use tier::proto::{Manifest, Point, Snapshot};
 use types::Offset;
@@ -12,7 +13,7 @@ use crate::mirror::{Outcome, ensure};
 use crate::tiering::Change;
 use crate::transactions::Place;
 use crate::view::partitions_of;
-use crate::world::World;
+use crate::world::{World, fault};
 
 impl World {
     pub(super) fn judge_points_from_now(&mut self) {
@@ -70,6 +71,19 @@ impl World {
         Ok(())
     }
 
+    fn as_last_seen(&self, name: &str) -> Outcome<Bytes> {
+        let lost = self.trusting.lost_since_sweep.get(name);
+        lost.map_or_else(|| self.needed(name), |content| Ok(content.clone()))
+    }
+
+    /// Notes an object's content before the bucket loses it.
+    pub(super) fn note_loss_of(&mut self, name: &str) {
+        let content = self.tiering.store.lock().content(name);
+        self.trusting
+            .lost_since_sweep
+            .extend(content.map(|it| (name.to_owned(), it)));
+    }
+
     /// The offsets and values of all partitions. No two records have the same value.
     fn records_of_point(&self, point: &Point) -> Outcome<BTreeSet<(Offset, String)>> {
         let journals = point.journals.iter();
@@ -78,15 +92,17 @@ impl World {
             .collect();
         for manifest in self.load::<Snapshot>(&point.snapshot)?.manifests {
             if let Some(part) = point.partition(manifest.id()).filter(|it| it.has_manifest) {
-                let spare = spare_name(&manifest.name).and_then(|name| self.load::<Manifest>(&name).ok());
-                let pieces = spare.map_or_else(|| self.load(&manifest.name), Ok)?.pieces.into_iter();
+                let spare = spare_name(&manifest.name).and_then(|name| self.as_last_seen(&name).ok());
+                let content = spare.map_or_else(|| self.as_last_seen(&manifest.name), Ok)?;
+                let decoded = tier::decode::<Manifest>(content).map_err(|error| fault(error.to_string()))?;
+                let pieces = decoded.pieces.into_iter();
                 let needed = pieces.filter(|it| it.end_offset > part.start_offset);
                 objects.extend(needed.map(|it| (it.name, it.size_bytes, it.trailer_bytes)));
             }
         }
         let mut records = BTreeSet::new();
         for (name, size_bytes, trailer_bytes) in objects {
-            let content = self.needed(&name)?;
+            let content = self.as_last_seen(&name)?;
             let is_whole = content.len() as u64 >= size_bytes + trailer_bytes;
             ensure(is_whole, "TRUE", || format!("{name} is cut"))?;
             records.extend(values_of(&content.slice(..size_bytes as usize)));

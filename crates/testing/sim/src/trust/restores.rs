@@ -254,19 +254,21 @@ impl Story<'_, '_> {
         })?;
         self.restart_brokers(site, End::Kill)?;
         let mark = mark(self.sites, site, place).unwrap_or_default();
-        self.world(site).trusting.judged_from = None;
-        self.world(site).tiering.store.lock().objects.remove(&mark.manifest);
         // A later mirror must meet a gap.
         let loses_spare = (self.plan.restores_first && self.plan.moving.is_some()) || self.one_in(2);
-        if let Some(spare) = spare_name(&mark.manifest).filter(|_| loses_spare) {
-            self.world(site).tiering.store.lock().objects.remove(&spare);
+        let spare = spare_name(&mark.manifest).filter(|_| loses_spare);
+        for name in spare.iter().chain([&mark.manifest]) {
+            self.world(site).note_loss_of(name);
+            self.world(site).tiering.store.lock().objects.remove(name);
         }
         self.calm(site)?;
         self.write(Write::Commit)?;
         self.sweep()?;
-        self.world(site).judge_points_from_now();
         self.sites.run_for(POINTS_MS)?;
-        self.world(site).trusting.judged_from = None;
+        if loses_spare {
+            // The operator gives up the records whose only copy is lost, and the ledger learns of that afterwards.
+            self.world(site).trusting.judged_from = None;
+        }
         if self.demand_point(loses_spare)? {
             let (end, ledger) = (Offset(mark.tiered_end), self.ledger());
             ledger.gaps.insert(place, end);
@@ -291,8 +293,8 @@ impl Story<'_, '_> {
             .wait("LIVE", "there is a piece", |sites| mark(sites, site, place).is_some())?;
         let mark = mark(self.sites, site, place).unwrap_or_default();
         let world = self.world(site);
-        world.trusting.judged_from = None;
         let piece = world.load::<Manifest>(&mark.manifest)?.pieces.pop().unwrap_or_default();
+        world.note_loss_of(&piece.name);
         if let Some((content, _)) = world.tiering.store.lock().objects.get_mut(&piece.name) {
             let (mut bytes, at) = (content.to_vec(), piece.size_bytes as usize / 2);
             if mishap == Restore::CutPiece {
@@ -303,7 +305,6 @@ impl Story<'_, '_> {
             *content = bytes.into();
         }
         self.sweep()?;
-        self.world(site).judge_points_from_now();
         self.await_point()
     }
 
@@ -317,6 +318,11 @@ impl Story<'_, '_> {
                 .for_each(|world| world.jump_clocks(KEEP_MS / 24));
             self.sites.run_for(wait_ms)?;
         }
+        let world = self.world(self.home);
+        world.look()?;
+        world.trusting.lost_since_sweep.clear();
+        // A point that is being made may have begun before the sweep.
+        world.judge_points_from_now();
         Ok(())
     }
 
