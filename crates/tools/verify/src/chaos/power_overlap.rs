@@ -6,11 +6,11 @@ use super::fault::{Action, Fault, FaultKind, Step};
 
 /// Whether a power cut of all nodes may come during a fault of this kind.
 ///
-/// A fault that loses data could leave one copy of a record, which no election is promised to find. The other excluded kinds
-/// have steps that need a running process or a mounted disk.
+/// A wipe or a single cut leaves the synced logs of the other nodes. The excluded kinds have steps or checks that need a running
+/// process or a mounted disk.
 pub(super) fn may_interrupt(kind: FaultKind) -> bool {
-    use FaultKind::{Clock, Kill, Partition, Pause, PauseLong, Stop};
-    matches!(kind, Kill | Stop | Pause | PauseLong | Partition | Clock)
+    use FaultKind::{Clock, Kill, Partition, Pause, PauseLong, Power, Stop, Wipe};
+    matches!(kind, Kill | Stop | Pause | PauseLong | Partition | Clock | Power | Wipe)
 }
 
 /// Adds the steps of `cut` to `fault`, from `begin` on. Returns false, and adds nothing, if no node is running then.
@@ -22,7 +22,7 @@ pub(super) fn interrupt(fault: &mut Fault, cut: &Fault, begin: Duration) -> bool
         own.next_back().map(|step| step.action)
     };
     let is_needed = |step: &&Step| match undo_of(step.node) {
-        Some(Action::Start) => false,
+        Some(Action::Start | Action::PowerOn) => false,
         Some(Action::Resume) => step.action == Action::PowerOff,
         _ => true,
     };
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn each_step_finds_its_node_in_a_state_that_allows_it() {
-        use FaultKind::{Clock, Kill, Partition, Pause, PowerAll, Stop};
+        use FaultKind::{Clock, Kill, Partition, Pause, Power, PowerAll, Stop, Wipe};
         let roles = Roles {
             nodes: vec![1, 2, 3],
             leader: Some(2),
@@ -72,15 +72,15 @@ mod tests {
             coordinator: Some(1),
             metadata_disks: Vec::new(),
         };
-        let mut schedule = Schedule::new(1, &[Kill, Stop, Pause, Partition, Clock, PowerAll], true);
+        let mut schedule = Schedule::new(1, &[Kill, Stop, Pause, Partition, Clock, Power, Wipe, PowerAll], true);
         let faults: Vec<Fault> = (0..1_000).map(|_| schedule.next(&roles).unwrap()).collect();
-        for first in [Kill, Stop, Pause, Partition, Clock] {
+        for first in [Kill, Stop, Pause, Partition, Clock, Power, Wipe] {
             assert!(faults.iter().any(|it| it.kinds == [first, PowerAll]), "{first:?}");
         }
         for (fault, node) in faults.iter().flat_map(|it| [(it, 1), (it, 2), (it, 3)]) {
             let actions = fault.steps.iter().filter(|it| it.node == node).map(|it| it.action);
             let last = actions.fold(Process::Running, |process, action| match (process, action) {
-                (Process::Running, Action::Kill | Action::Stop) => Process::Ended,
+                (Process::Running, Action::Kill | Action::Stop) | (Process::Ended, Action::Wipe) => Process::Ended,
                 (Process::Running, Action::Pause) => Process::Paused,
                 (Process::Paused, Action::PowerOff) => Process::WithoutPower,
                 (Process::Paused, Action::Resume)

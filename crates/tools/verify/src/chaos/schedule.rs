@@ -529,8 +529,10 @@ mod tests {
                 fault.kinds.len() == 1 || !fault.kinds.iter().any(|kind| kind.is_of_host()),
                 "{fault:?}"
             );
+            // A run with `power-all` syncs its records, so that fault loses none.
+            let losing = fault.kinds.iter().filter(|kind| kind.loses_data());
             assert!(
-                fault.kinds.iter().filter(|kind| kind.loses_data()).count() <= 1,
+                losing.filter(|kind| **kind != FaultKind::PowerAll).count() <= 1,
                 "{fault:?}"
             );
         }
