@@ -171,15 +171,13 @@ impl NodeHealth {
     }
 
     fn judge(&self, image: &MetadataImage, status: &QuorumStatusReply) -> StopRisks {
-        let default = self.config.defaults.get("min.insync.replicas");
-        let default = default.and_then(|value| value.parse().ok()).unwrap_or(1);
         let partitions = image.topics().flat_map(|topic| {
-            let min_isr = image.min_insync_replicas(&topic.name, default);
+            let min_isr = image.min_insync_replicas(&topic.name);
             topic.partitions().map(move |(index, partition)| StopPartition {
                 topic: topic.name.as_str(),
                 partition: index.0,
                 isr: &partition.isr,
-                min_isr,
+                min_isr: min_isr.value(partition.replication_factor()),
             })
         });
         let voters: Vec<StopVoter> = status

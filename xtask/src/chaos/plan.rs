@@ -1,7 +1,6 @@
 //! Plans the `klamm verify` runs of a chaos campaign. Kinds of faults that this machine doesn't support are left out.
 
-/// A power cut of all nodes loses unsynced data on every replica. A run with this fault therefore needs
-/// `flush.messages=1`. It stays apart from the other runs, which test the default.
+/// A power cut of all nodes has runs of its own.
 const POWER_ALL: &str = "power-all";
 /// The faults that let replicas fall behind, and lose no data.
 const LAGGING: [&str; 4] = ["kill", "pause", "stop", "partition"];

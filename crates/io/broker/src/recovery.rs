@@ -84,6 +84,7 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
     let config = &environment.config;
     features.extend(metadata::balance::log_dir_features(&config.defaults, &config.log_dirs));
     features.extend(metadata::schemas::registry_features(&config.security.registry));
+    features.extend(metadata::setting_features(&config.defaults));
     RegisterBrokerRequest {
         broker_id: environment.config.node_id.0,
         incarnation_id: metadata::record::uuid_bytes(environment.new_uuid.new_uuid()),

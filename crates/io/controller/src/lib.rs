@@ -11,6 +11,7 @@ mod expired_topics;
 mod feed;
 mod first_users;
 mod heartbeat;
+mod internal_topics;
 mod log_ends;
 mod lost_metadata;
 mod mutation_quotas;

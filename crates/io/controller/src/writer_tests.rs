@@ -77,7 +77,7 @@ pub(crate) fn controller_config() -> ControllerConfig {
                 replicas_max: 1_000_000,
                 ..BalanceSettings::default()
             },
-            min_insync_replicas: 2,
+            min_insync_replicas: config::MinIsr::Set(2),
             ..ControlDefaults::default()
         },
         config_rules: Arc::new(AnyConfig),

@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use config::ServerConfig;
+use config::{MinIsr, ServerConfig};
 use controller::raft::{MetadataQuorum, QuorumConfig};
 use controller::{Controller, ControllerConfig, FirstUsers, RpcRaftTransport};
 use metadata::balance::settings::BalanceSettings;
@@ -101,7 +101,6 @@ pub(crate) async fn start<P: Ports>(
 }
 
 fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> ControllerConfig {
-    let min_insync_replicas = config.defaults.get("min.insync.replicas");
     let (security, ids) = (&config.security, environment.entropy.ids());
     ControllerConfig {
         session_timeout: config.sessions.session_timeout,
@@ -111,7 +110,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
         defaults: ControlDefaults {
             num_partitions: config.topics.num_partitions,
             default_replication_factor: config.topics.default_replication_factor,
-            min_insync_replicas: min_insync_replicas.and_then(|value| value.parse().ok()).unwrap_or(1),
+            min_insync_replicas: MinIsr::parse(config.defaults.get("min.insync.replicas")),
             unclean_leader_election_enable: config.defaults.get("unclean.leader.election.enable") == Some("true"),
             authorizer: environment.security.authorizer().cloned(),
             keeps_events: true,

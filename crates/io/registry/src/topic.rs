@@ -55,7 +55,7 @@ impl Registry {
     }
 
     fn is_min_isr_one(&self) -> bool {
-        self.topic_settings(&self.image()).min_insync_replicas < 2
+        self.topic_settings(&self.image()).min_insync_replicas == config::MinIsr::Set(1)
     }
 
     fn topic_settings(&self, image: &MetadataImage) -> TopicSettings {

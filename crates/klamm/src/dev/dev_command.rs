@@ -104,6 +104,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         None => Vec::new(),
     };
     overrides.extend(memory_limit(arguments.nodes));
+    overrides.extend(arguments.ephemeral.then(|| ephemeral::UNSYNCED.to_owned()));
     overrides.extend_from_slice(&arguments.overrides);
     let choice = match arguments.port {
         _ if arguments.free_ports => PortChoice::Free,

@@ -9,6 +9,9 @@ use std::{fs, io};
 use config::ServerConfig;
 use storage::RealFileSystem;
 
+/// With this property no record waits for the journal, and no topic is said to survive a power cut.
+pub(super) const UNSYNCED: &str = "log.flush.interval.messages=9223372036854775807";
+
 /// The path for a new cluster. Process ids repeat, for example in containers that share the temporary directory.
 pub(super) fn new_directory() -> PathBuf {
     std::env::temp_dir().join(format!(

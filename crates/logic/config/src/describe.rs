@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use crate::broker_keys::{broker_key, broker_keys, dynamic_keys, internal_keys};
 use crate::defaults::BrokerDefaults;
+use crate::durability::{MinIsr, NEVER, syncs_by_time_only};
 use crate::group_keys::{GROUP_KEYS, INTERNAL_GROUP_KEYS, broker_key_of};
 use crate::key::{ConfigKey, ConfigType, UpdateMode};
 use crate::security::is_security_key;
@@ -83,10 +84,11 @@ pub struct ConfigEntry {
 }
 
 /// The wanted configurations of a topic on this broker, ordered by name. `overrides` are the values that are set on the
-/// topic itself. It builds no other entries, because tools ask thousands of topics for one key.
+/// topic itself, and `replicas` is its replication factor. It builds no other entries, because tools ask thousands of topics for one key.
 #[must_use]
 pub fn describe_topic<K, V>(
     overrides: impl IntoIterator<Item = (K, V)>,
+    replicas: usize,
     is_wanted: impl Fn(&str) -> bool,
     broker: &BrokerDefaults,
 ) -> Vec<ConfigEntry>
@@ -96,6 +98,7 @@ where
 {
     topic_entries(
         overrides,
+        replicas,
         is_wanted,
         |name, chain| places_of(name, chain, broker),
         broker,
@@ -106,16 +109,27 @@ where
 /// broker key in another unit, such as `log.retention.hours`. As in Kafka, CreateTopics reports the real source of that
 /// value, while DescribeConfigs may report the source as "default".
 #[must_use]
-pub fn effective_topic<K, V>(overrides: impl IntoIterator<Item = (K, V)>, broker: &BrokerDefaults) -> Vec<ConfigEntry>
+pub fn effective_topic<K, V>(
+    overrides: impl IntoIterator<Item = (K, V)>,
+    replicas: usize,
+    broker: &BrokerDefaults,
+) -> Vec<ConfigEntry>
 where
     K: AsRef<str>,
     V: AsRef<str>,
 {
-    topic_entries(overrides, |_| true, |_, chain| all_places_of(chain, broker), broker)
+    topic_entries(
+        overrides,
+        replicas,
+        |_| true,
+        |_, chain| all_places_of(chain, broker),
+        broker,
+    )
 }
 
 fn topic_entries<K, V>(
     overrides: impl IntoIterator<Item = (K, V)>,
+    replicas: usize,
     is_wanted: impl Fn(&str) -> bool,
     places: impl Fn(&str, &[&'static str]) -> Vec<ConfigSynonym>,
     broker: &BrokerDefaults,
@@ -143,7 +157,11 @@ where
             if let Some(name) = chain.first() {
                 synonyms.extend(places(name, &chain));
             }
-            let value = own.get(row.name).cloned().or_else(|| broker.topic_value(row.name));
+            let value = own.get(row.name).cloned().or_else(|| match row.name {
+                "min.insync.replicas" => Some(MinIsr::parse(broker.get(row.name)).value(replicas).to_string()),
+                "flush.messages" if syncs_by_time_only(|key| own.contains_key(key), broker) => Some(NEVER.to_owned()),
+                _ => broker.topic_value(row.name),
+            });
             entry(row, value, synonyms, false)
         })
         .collect()
@@ -159,7 +177,11 @@ pub fn describe_broker(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
                 .filter(|row| broker.get(row.name).is_some()),
         )
         .map(|row| {
-            let value = broker.get(row.name).or_else(|| row.default_text()).map(str::to_owned);
+            let value = match row.name {
+                "log.flush.interval.messages" if syncs_by_time_only(|_| false, broker) => Some(NEVER),
+                _ => broker.get(row.name).or_else(|| row.default_text()),
+            };
+            let value = value.map(str::to_owned);
             let synonyms = places_of(row.name, &names_for(row.name), broker);
             entry(row, value, synonyms, row.update == UpdateMode::ReadOnly)
         })
@@ -374,7 +396,7 @@ mod tests {
             ("log.retention.hours", Some("168"), ConfigSource::Default),
         ];
         let entry = named(
-            describe_topic([("retention.ms", "7")], |_| true, &broker),
+            describe_topic([("retention.ms", "7")], 3, |_| true, &broker),
             "retention.ms",
         );
         assert_eq!(entry.value.as_deref(), Some("7"));
@@ -382,13 +404,13 @@ mod tests {
         let own = ("retention.ms", Some("7"), ConfigSource::Topic);
         assert_eq!(places(&entry), [&[own], &of_brokers[..]].concat());
         let none: [(&str, &str); 0] = [];
-        let entry = named(describe_topic(none, |_| true, &broker), "retention.ms");
+        let entry = named(describe_topic(none, 3, |_| true, &broker), "retention.ms");
         assert_eq!(
             (entry.value.as_deref(), entry.source),
             (Some("8"), ConfigSource::DynamicDefaultBroker)
         );
         assert_eq!(places(&entry), of_brokers);
-        let entry = named(describe_topic(none, |_| true, &broker), "cleanup.policy");
+        let entry = named(describe_topic(none, 3, |_| true, &broker), "cleanup.policy");
         assert_eq!(
             (entry.value.as_deref(), entry.source),
             (Some("delete"), ConfigSource::Default)
@@ -400,13 +422,13 @@ mod tests {
     fn a_value_that_is_only_set_in_another_unit_counts_as_the_default() {
         let broker = BrokerDefaults::new(Properties::parse("log.retention.hours=1"));
         let none: [(&str, &str); 0] = [];
-        let of_the_topic = named(describe_topic(none, |_| true, &broker), "retention.ms");
+        let of_the_topic = named(describe_topic(none, 3, |_| true, &broker), "retention.ms");
         assert_eq!(of_the_topic.value.as_deref(), Some("3600000"));
         assert_eq!(
             (of_the_topic.source, places(&of_the_topic)),
             (ConfigSource::Default, vec![])
         );
-        let created = named(effective_topic(none, &broker), "retention.ms");
+        let created = named(effective_topic(none, 3, &broker), "retention.ms");
         assert_eq!(created.source, ConfigSource::StaticBroker);
         let of_the_broker = named(describe_broker(&broker), "log.retention.ms");
         assert_eq!(

@@ -35,10 +35,22 @@ pub const DEFAULTS: &[DifferentDefault] = &[
         reason: "Klamm has no format step, and a controller with an empty disk becomes a voter without an operator",
     },
     DifferentDefault {
+        key: "default.replication.factor",
+        kafka: "1",
+        klamm: "3",
+        reason: "one lost disk takes no records; a smaller cluster uses all its brokers",
+    },
+    DifferentDefault {
         key: "initial.broker.registration.timeout.ms",
         kafka: "60000",
         klamm: "2147483647",
         reason: "a broker that starts before its controllers waits for them, and logs it",
+    },
+    DifferentDefault {
+        key: "log.flush.interval.messages",
+        kafka: "9223372036854775807",
+        klamm: "1",
+        reason: "a power cut takes no acknowledged record, offset or transaction; the journal makes that cheap",
     },
     DifferentDefault {
         key: "log.flush.offset.checkpoint.interval.ms",
@@ -51,6 +63,12 @@ pub const DEFAULTS: &[DifferentDefault] = &[
         kafka: "60000",
         klamm: "5000",
         reason: "deleted records don't return after a crash",
+    },
+    DifferentDefault {
+        key: "min.insync.replicas",
+        kafka: "1",
+        klamm: "2",
+        reason: "an acknowledged record is on two disks; a partition with fewer than three replicas needs one",
     },
     DifferentDefault {
         key: "socket.listen.backlog.size",

@@ -18,6 +18,7 @@ pub mod client_metrics;
 mod defaults;
 pub mod describe;
 pub mod differences;
+mod durability;
 mod dynamic;
 mod error;
 pub mod group_keys;
@@ -48,6 +49,7 @@ mod without_effect;
 
 pub use defaults::BrokerDefaults;
 pub use describe::{ConfigEntry, ConfigSource, ConfigSynonym};
+pub use durability::{MinIsr, USUAL_REPLICAS};
 pub use dynamic::{BrokerScope, validate_broker_config};
 pub use error::{ConfigError, ConfigErrors, Warning, shown_key};
 pub use host_limits::host_limits;

@@ -5,6 +5,7 @@
 //! replaces it. So a single bad value never takes a partition offline.
 
 use crate::defaults::BrokerDefaults;
+use crate::durability::{MinIsr, syncs_by_time_only};
 use crate::error::ConfigError;
 use crate::sources::properties::Properties;
 use crate::throttled_replicas::ThrottledReplicas;
@@ -122,7 +123,7 @@ pub struct TopicSettings {
     /// The level at which the leader compresses with zstd.
     pub zstd_level: i32,
     /// The minimum number of in-sync replicas for a write with acks=all. At least 1.
-    pub min_insync_replicas: u32,
+    pub min_insync_replicas: MinIsr,
     /// The clock that sets the timestamps of records.
     pub timestamp_type: TimestampType,
     /// A record's timestamp can be this much older than the broker's time.
@@ -190,6 +191,7 @@ impl Resolver<'_> {
         let mut cleanup_policy = self.cleanup_policy();
         // The controller can't see a broker's own default. Compaction would remove tombstones of tiered records.
         cleanup_policy.compact &= !tier.enabled;
+        let by_time_only = syncs_by_time_only(|key| self.valid_own(key).is_some(), self.broker);
         TopicSettings {
             segment_bytes: self
                 .overrides
@@ -212,11 +214,14 @@ impl Resolver<'_> {
             gzip_level: self.int("compression.gzip.level"),
             lz4_level: self.int("compression.lz4.level"),
             zstd_level: self.int("compression.zstd.level"),
-            min_insync_replicas: u32::try_from(self.long("min.insync.replicas")).unwrap_or(1).max(1),
+            min_insync_replicas: MinIsr::parse(
+                self.valid_own("min.insync.replicas")
+                    .or_else(|| self.broker.get("min.insync.replicas")),
+            ),
             timestamp_type: self.timestamp_type(),
             timestamp_before_max_ms: self.long("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: self.long("message.timestamp.after.max.ms"),
-            flush_messages: Some(self.long("flush.messages")).filter(|limit| *limit != i64::MAX),
+            flush_messages: Some(self.long("flush.messages")).filter(|limit| *limit != i64::MAX && !by_time_only),
             flush_ms: Some(self.long("flush.ms")).filter(|limit| *limit != i64::MAX),
             file_delete_delay_ms: self.long("file.delete.delay.ms"),
             delete_retention_ms: self.long("delete.retention.ms"),
@@ -230,12 +235,17 @@ impl Resolver<'_> {
         }
     }
 
+    /// The topic's own value. An earlier release may have stored an invalid one, which has no effect.
+    fn valid_own(&self, key: &str) -> Option<&str> {
+        let row = topic_key(key)?;
+        self.overrides.get(key).filter(|text| row.validate(text).is_ok())
+    }
+
     /// Parses a key's value from the first source that has a valid one: the topic's override, the broker's
     /// configuration, the built-in default.
     fn typed<T>(&self, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
         let row = topic_key(key)?;
-        let valid = |text: &str| row.validate(text).ok().and_then(|()| parse(text).ok());
-        let own = self.overrides.get(key).and_then(valid);
+        let own = self.valid_own(key).and_then(|text| parse(text).ok());
         own.or_else(|| self.broker.topic_value(key).and_then(|text| parse(&text).ok()))
             .or_else(|| row.default_text().and_then(|text| parse(text).ok()))
     }
@@ -319,9 +329,9 @@ mod tests {
             }
         );
         assert_eq!(settings.max_message_bytes, 1_048_588);
-        assert_eq!(settings.min_insync_replicas, 1);
+        assert_eq!(settings.min_insync_replicas, MinIsr::Unset);
         assert_eq!(settings.timestamp_type, TimestampType::CreateTime);
-        assert_eq!(settings.flush_messages, None);
+        assert_eq!(settings.flush_messages, Some(1));
         assert_eq!(settings.flush_ms, None);
         assert_eq!(settings.max_compaction_lag_ms, i64::MAX);
     }
@@ -331,7 +341,7 @@ mod tests {
         let broker = "log.retention.hours=1\nmin.insync.replicas=2\nlog.cleanup.policy=compact,delete";
         let settings = resolved(&[("retention.ms", "-1"), ("flush.messages", "1")], broker);
         assert_eq!(settings.retention_ms, None);
-        assert_eq!(settings.min_insync_replicas, 2);
+        assert_eq!(settings.min_insync_replicas, MinIsr::Set(2));
         assert_eq!(
             settings.cleanup_policy,
             CleanupPolicy {
@@ -364,7 +374,7 @@ mod tests {
         );
         assert_eq!(
             resolved(&[("min.insync.replicas", "-3")], "min.insync.replicas=x").min_insync_replicas,
-            1
+            MinIsr::Unset
         );
     }
 

@@ -34,10 +34,10 @@ pub const TOPIC_KEYS: &[ConfigKey] = keys! {
         "Whether share groups may use this topic for records that they couldn't deliver.";
     "file.delete.delay.ms": Long = "60000", AtLeast(0); ClusterWide Acts;
         "How long the files of a deleted segment stay on disk.";
-    "flush.messages": Long = "9223372036854775807", AtLeast(1); ClusterWide Acts;
+    "flush.messages": Long = "1", AtLeast(1); ClusterWide Acts;
         "The number of records after which a log is made durable. With 1, an acknowledged record survives a power cut on every in-sync replica.";
     "flush.ms": Long = "9223372036854775807", AtLeast(0); ClusterWide Acts;
-        "The longest time between the write of a record and its sync to disk.";
+        "The longest time between the write of a record and its sync to disk. If you set only this key, no acknowledgement waits for a sync.";
     "follower.replication.throttled.replicas": List = "", ThrottledReplicas; ClusterWide Acts;
         "Replicas whose fetching is throttled on the follower's side: partition:broker pairs, or * for all.";
     "index.interval.bytes": Int = "4096", AtLeast(0); ClusterWide Acts;
@@ -64,8 +64,8 @@ pub const TOPIC_KEYS: &[ConfigKey] = keys! {
         "The uncompacted share of a log at which compaction starts.";
     "min.compaction.lag.ms": Long = "0", AtLeast(0); ClusterWide Acts;
         "The shortest time that a record stays uncompacted.";
-    "min.insync.replicas": Int = "1", AtLeast(1); ClusterWide Acts;
-        "The in-sync replicas that a write with acks=all needs. With fewer, the high watermark doesn't advance either.";
+    "min.insync.replicas": Int = "2", AtLeast(1); ClusterWide Acts;
+        "The in-sync replicas that a write with acks=all needs. With fewer, the high watermark doesn't advance either. If it isn't set, it is 1 for fewer than three replicas.";
     "preallocate": Boolean = "false", Any; ClusterWide Accepts;
         "Whether a new segment's file is allocated with its full size.";
     "remote.copy.lag.bytes": Long = "-1", AtLeast(-1); ClusterWide Acts;

@@ -77,6 +77,8 @@ impl Level {
     pub const ELECTIONS: Self = Self(6);
     /// From this level on, a log may keep the states of idle producers in files of their own.
     pub const RETRIES: Self = Self(6);
+    /// From this level on, an unset `min.insync.replicas` isn't stored, and depends on the partition's replicas.
+    pub const COPIES: Self = Self(6);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

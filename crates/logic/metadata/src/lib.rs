@@ -10,6 +10,7 @@
 mod advertised;
 mod aside_log;
 pub mod balance;
+mod broker_settings;
 pub mod cluster_time;
 pub mod control;
 mod damaged_copies;
@@ -33,6 +34,7 @@ pub mod usage;
 
 pub use advertised::{AdvertisedAddress, SharedAddress, addresses_to_try, shared_addresses};
 pub use aside_log::{AsideLog, LEADER_LACKED, MOVE_UNCHECKED, TOPIC_REPLACED};
+pub use broker_settings::setting_features;
 pub use damaged_copies::{DamagedCopies, PartitionDamage};
 pub use delta::ImageDelta;
 pub use image::{

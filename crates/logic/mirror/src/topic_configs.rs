@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use config::BrokerDefaults;
 use config::topic::validate_topic_config;
+use config::{BrokerDefaults, MinIsr};
 use metadata::ConfigMap;
 use metadata::proto::{Mirror, MirrorSetting};
 
@@ -57,13 +57,14 @@ pub struct ConfigChanges {
     pub left_out: Vec<String>,
 }
 
-/// Compares a topic's configs `own` with the source's.
+/// Compares a topic's configs `own` with the source's. The topic has `replicas` here.
 ///
 /// # Errors
 /// The source has no valid value for this key, which decides on deletions.
 pub fn config_changes(
     mut source: BTreeMap<String, SourceConfig>,
     own: &ConfigMap,
+    replicas: usize,
     defaults: &BrokerDefaults,
     filter: &Filter,
 ) -> Result<ConfigChanges, &'static str> {
@@ -86,7 +87,10 @@ pub fn config_changes(
     let mut changes = ConfigChanges::default();
     for (key, SourceConfig { value, is_own }) in source.into_iter().filter(|(key, _)| filter.takes(key)) {
         let is_one_of = |starts: &[&str]| starts.iter().any(|start| key.starts_with(start));
-        let default = defaults.topic_value(&key);
+        let default = match key.as_str() {
+            "min.insync.replicas" => Some(MinIsr::parse(defaults.get(&key)).value(replicas).to_string()),
+            _ => defaults.topic_value(&key),
+        };
         let here = own.get(&key).or(default.as_ref());
         if is_one_of(&OF_THE_CLUSTER) || validate_topic_config(&key, &value).is_err() {
             match here {
@@ -156,6 +160,7 @@ mod tests {
         config_changes(
             source.collect(),
             &entries(here).collect(),
+            1,
             &BrokerDefaults::new(Properties::new()),
             &Filter::default(),
         )
@@ -181,6 +186,12 @@ mod tests {
                 "retention.ms"
             ]
         );
+    }
+
+    #[test]
+    fn an_unset_min_isr_counts_with_the_value_for_the_replicas() {
+        let changes = changes(&format!("{KEPT}min.insync.replicas=1"), "", KEPT).unwrap();
+        assert_eq!(changes, ConfigChanges::default());
     }
 
     #[test]

@@ -175,7 +175,7 @@ mod tests {
             log_end_offset: Offset(10),
             acknowledgeable_end: Offset(10),
             high_watermark: Offset(10),
-            min_insync_replicas: 1,
+            min_insync_replicas: crate::MinIsr::Set(1),
             lag_time_max_ms: 1_000,
         };
         LeaderState::new(start, led_since).0

@@ -20,6 +20,7 @@
 
 use std::collections::BTreeMap;
 
+use config::MinIsr;
 use types::{BrokerEpoch, BrokerId, FollowId, LeaderEpoch, Offset, PartitionEpoch, TimestampMs};
 
 use crate::isr::Isr;
@@ -70,7 +71,7 @@ pub struct LeadershipStart {
     /// This replica's high watermark just before it became the leader.
     pub high_watermark: Offset,
     /// `min.insync.replicas` of the topic.
-    pub min_insync_replicas: usize,
+    pub min_insync_replicas: MinIsr,
     /// `replica.lag.time.max.ms`.
     pub lag_time_max_ms: i64,
 }
@@ -125,7 +126,7 @@ pub struct LeaderState {
     log_end: Offset,
     acknowledgeable_end: Offset,
     high_watermark: Offset,
-    min_insync_replicas: usize,
+    min_insync_replicas: MinIsr,
     /// The replicas that a reassignment is adding. They don't raise the effective min ISR.
     adding: usize,
     lag_time_max_ms: i64,
@@ -210,7 +211,7 @@ impl LeaderState {
     #[must_use]
     pub fn effective_min_isr(&self) -> usize {
         self.min_insync_replicas
-            .min(self.remotes.len().saturating_sub(self.adding) + 1)
+            .effective(self.remotes.len().saturating_sub(self.adding) + 1)
     }
 
     /// Whether the committed ISR is smaller than min ISR.
@@ -241,7 +242,7 @@ impl LeaderState {
     }
 
     /// Applies new values of `min.insync.replicas` and `replica.lag.time.max.ms`.
-    pub fn on_config_change(&mut self, min_insync_replicas: usize, lag_time_max_ms: i64) -> LeaderEffects {
+    pub fn on_config_change(&mut self, min_insync_replicas: MinIsr, lag_time_max_ms: i64) -> LeaderEffects {
         self.min_insync_replicas = min_insync_replicas;
         self.lag_time_max_ms = lag_time_max_ms;
         self.advance()

@@ -62,7 +62,7 @@ fn lead(local: BrokerId, replica: &Replica, isr: Vec<BrokerId>, leader_epoch: Le
         log_end_offset: replica.end(),
         acknowledgeable_end: replica.end(),
         high_watermark: replica.high_watermark,
-        min_insync_replicas: 1,
+        min_insync_replicas: crate::MinIsr::Set(1),
         lag_time_max_ms: 1,
     };
     let mut state = LeaderState::new(start, NOW).0;

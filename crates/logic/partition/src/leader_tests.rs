@@ -17,7 +17,7 @@ fn leader(isr: &[i32], min: usize) -> LeaderState {
             log_end_offset: Offset(10),
             acknowledgeable_end: Offset(10),
             high_watermark: Offset(8),
-            min_insync_replicas: min,
+            min_insync_replicas: crate::MinIsr::Set(min),
             lag_time_max_ms: 1_000,
         },
         TimestampMs(0),

@@ -37,6 +37,7 @@ mod transaction_guard;
 mod visibility;
 
 pub use admission::{Acks, Admission, AdmissionRefusal, ProduceAttempt, admit, admit_marker};
+pub use config::MinIsr;
 pub use epoch_check::EpochMismatch;
 pub use follow::{
     EpochLookup, FollowAnswer, FollowRefusal, FollowRequest, committed_without_proof, reconcile, truncation_target,

@@ -91,7 +91,7 @@ mod tests {
             log_end_offset: Offset(10),
             acknowledgeable_end: Offset(10),
             high_watermark: Offset(3),
-            min_insync_replicas: 1,
+            min_insync_replicas: crate::MinIsr::Set(1),
             lag_time_max_ms: 1_000,
         };
         let (mut leader, _) = LeaderState::new(start, NOW);

@@ -94,7 +94,7 @@ pub(crate) type Decided = (Vec<Arc<View>>, ControlResponse);
 /// Lets the controller decide a request. Applies the resulting records, and checks the metadata after each one.
 pub(crate) fn decide(view: &View, request: Request, min_isr: usize) -> Result<Decided, Violation> {
     let defaults = ControlDefaults {
-        min_insync_replicas: min_isr,
+        min_insync_replicas: partition::MinIsr::Set(min_isr),
         ..ControlDefaults::default()
     };
     let mut drawn = 0_u64;

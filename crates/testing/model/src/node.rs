@@ -195,7 +195,7 @@ impl Node {
             log_end_offset: self.log.end(),
             acknowledgeable_end: self.acknowledgeable_end(),
             high_watermark: self.high_watermark().max(offset(self.log.start)),
-            min_insync_replicas: settings.min_isr,
+            min_insync_replicas: partition::MinIsr::Set(settings.min_isr),
             lag_time_max_ms: 0,
         };
         let (leader, effects) = LeaderState::new(start, NOW);

@@ -227,10 +227,11 @@ fn server_config(boot: &Boot) -> Result<ServerConfig, String> {
         .map(|node| format!("{node}@{}:{CONTROLLER_PORT}", boot.location.host_name(node)))
         .collect();
     let host = boot.location.host_name(boot.node);
+    // With the key set, the workloads' `flush.ms` doesn't turn the syncs off.
     let flush = if boot.synced {
         "log.flush.interval.messages=1\n"
     } else {
-        ""
+        "log.flush.interval.messages=9223372036854775807\n"
     };
     let roles = if boot.node > boot.voters {
         format!("process.roles=broker\nlisteners=PLAINTEXT://{host}:{BROKER_PORT}")

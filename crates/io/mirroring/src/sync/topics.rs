@@ -111,19 +111,25 @@ impl TopicPlan {
                 .map(|configs| settle_schema_keys(configs, has_schemas))
                 .unwrap_or_default();
             let own = image.topic_config(&TopicName::new(name));
-            let changes =
-                match configs.map(|configs| config_changes(configs, own, &defaults, &settings.topic_properties)) {
-                    Ok(Ok(changes)) => changes,
-                    Ok(Err(key)) => {
-                        let hint = "topic.properties.exclude gives the topic this cluster's default";
-                        return plan.findings.push(blocking(
-                            format!("topic {name}"),
-                            format!("the source gives no valid {key}"),
-                            hint,
-                        ));
-                    }
-                    Err(code) => return plan.findings.push(refused(name, code)),
-                };
+            let factor = settings
+                .replication_factor
+                .map_or_else(|| replication_factor(mirrors, &image, topic), i64::from);
+            let first = image.topic(name).and_then(|own| own.partitions.front());
+            let replicas = first.map_or(factor.try_into().unwrap_or(1), |it| it.replication_factor());
+            let changes = match configs
+                .map(|configs| config_changes(configs, own, replicas, &defaults, &settings.topic_properties))
+            {
+                Ok(Ok(changes)) => changes,
+                Ok(Err(key)) => {
+                    let hint = "topic.properties.exclude gives the topic this cluster's default";
+                    return plan.findings.push(blocking(
+                        format!("topic {name}"),
+                        format!("the source gives no valid {key}"),
+                        hint,
+                    ));
+                }
+                Err(code) => return plan.findings.push(refused(name, code)),
+            };
             for text in changes.left_out.into_iter().chain(checks) {
                 left_out.entry(text).or_default().push(name.to_owned());
             }
@@ -132,9 +138,6 @@ impl TopicPlan {
                 .is_none_or(|own| own.partitions.len() < topic.partitions.len());
             let is_new = standing != Standing::Running || followed_predecessor(&image, name, topic).is_some();
             if is_new || has_grown || !changes.set.is_empty() || !changes.removed.is_empty() {
-                let factor = settings
-                    .replication_factor
-                    .map_or_else(|| replication_factor(mirrors, &image, topic), i64::from);
                 let copied = CopiedTopic {
                     name: name.to_owned(),
                     source_topic_id: topic.id.clone(),
@@ -263,16 +266,12 @@ fn refused(name: &str, code: ErrorCode) -> MirrorFinding {
 
 /// This cluster's default. A topic gets no fewer replicas than on the source, if there are brokers for them.
 fn replication_factor(mirrors: &Mirrors, image: &MetadataImage, topic: &SourceTopic) -> i64 {
-    let default = mirrors
-        .replicas
-        .defaults()
-        .number("default.replication.factor")
-        .unwrap_or(1);
-    default.max(
-        topic
-            .replication_factor
-            .min(image.brokers().count())
-            .try_into()
-            .unwrap_or(1),
-    )
+    let (defaults, brokers) = (mirrors.replicas.defaults(), image.brokers().count());
+    let configured = defaults.get("default.replication.factor");
+    let default = configured.and_then(|factor| factor.trim().parse().ok());
+    let default = default.unwrap_or(config::USUAL_REPLICAS.min(brokers));
+    default
+        .max(topic.replication_factor.min(brokers))
+        .try_into()
+        .unwrap_or(1)
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use config::topic_schema::SchemaSettings;
-use config::{CompressionType, ThrottledReplicas, TierSettings};
+use config::{CompressionType, MinIsr, ThrottledReplicas, TierSettings};
 use records::{Compression, CompressionLevels};
 use storage::{CompactionConfig, LogConfig};
 
@@ -13,7 +13,7 @@ pub struct PartitionSettings {
     /// The settings of the log's storage, such as the segment size.
     pub log: Arc<LogConfig>,
     /// `min.insync.replicas`.
-    pub min_insync_replicas: usize,
+    pub min_insync_replicas: MinIsr,
     /// `message.timestamp.type=LogAppendTime`.
     pub log_append_time: bool,
     /// `max.message.bytes`.
@@ -71,7 +71,7 @@ pub(crate) fn resolve(overrides: &metadata::ConfigMap, defaults: &config::Broker
             flush_ms: topic.flush_ms,
             ..LogConfig::default()
         }),
-        min_insync_replicas: usize::try_from(topic.min_insync_replicas).unwrap_or(usize::MAX),
+        min_insync_replicas: topic.min_insync_replicas,
         log_append_time: topic.timestamp_type == config::TimestampType::LogAppendTime,
         max_message_bytes: usize::try_from(topic.max_message_bytes).unwrap_or(usize::MAX),
         max_decompressed_record_bytes: usize::try_from(topic.max_decompressed_message_bytes).unwrap_or(usize::MAX),

@@ -13,13 +13,13 @@ use types::{TimestampMs, TopicId, Uuid};
 
 use crate::MetadataPublisher;
 
-/// The configuration of broker 1, with `paths` as its data directories.
+/// The configuration of broker 1, with `paths` as its data directories. It waits for no syncs, so an append is visible at once.
 #[must_use]
 pub fn lone_config(paths: &[&str]) -> ServerConfig {
     let text = format!(
         "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:9093\n\
          listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093\n\
-         controller.listener.names=CONTROLLER\nlog.dirs={}\n",
+         controller.listener.names=CONTROLLER\nlog.flush.interval.messages=9223372036854775807\nlog.dirs={}\n",
         paths.join(",")
     );
     ServerConfig::from_properties(&Properties::parse(&text)).unwrap().0

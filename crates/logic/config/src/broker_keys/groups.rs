@@ -141,7 +141,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "offsets.topic.num.partitions": Int = "50", AtLeast(1); ReadOnly Acts;
         "Partitions of __consumer_offsets. It can't change after the topic has been created.";
     "offsets.topic.replication.factor": Short = "3", AtLeast(1); ReadOnly Acts;
-        "Replicas of __consumer_offsets. The topic isn't created before this many brokers are active.";
+        "Replicas of __consumer_offsets. If it isn't set, the topic starts with the brokers that exist, and grows as more join.";
     "offsets.topic.segment.bytes": Int = "104857600", AtLeast(1); ReadOnly Acts;
         "Segment size of __consumer_offsets.";
     "share.coordinator.append.linger.ms": Int = "-1", AtLeast(-1); ReadOnly Accepts;

@@ -47,10 +47,10 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "How long a broker with a failed log directory tries to report it to the controller before it stops.";
     "log.dirs": List = null, NonEmptyList; ReadOnly Acts;
         "Directories for logs, separated by commas; each should be on a separate disk.";
-    "log.flush.interval.messages": Long = "9223372036854775807", AtLeast(1); ClusterWide Acts;
+    "log.flush.interval.messages": Long = "1", AtLeast(1); ClusterWide Acts;
         "The number of records after which a partition is made durable. With 1, no power cut loses an acknowledged record.";
     "log.flush.interval.ms": Long = null, AtLeast(0); ClusterWide Acts;
-        "The longest time between the write of a record and its sync to disk.";
+        "The longest time between the write of a record and its sync to disk. If you set only this key, no acknowledgement waits for a sync.";
     "log.flush.offset.checkpoint.interval.ms": Int = "5000", AtLeast(0); ReadOnly Acts;
         "How often the recovery points are checkpointed.";
     "log.flush.scheduler.interval.ms": Long = "9223372036854775807", Any; ReadOnly Acts;

@@ -30,8 +30,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The length of one window of the quota for changes of topics.";
     "create.topic.policy.class.name": Class = null, Any; ReadOnly Accepts;
         "A Java class that can refuse the creation of a topic. Not loaded here.";
-    "default.replication.factor": Int = "1", AtLeast(1); ReadOnly Acts;
-        "The default replication factor of new topics.";
+    "default.replication.factor": Int = "3", AtLeast(1); ReadOnly Acts;
+        "The default replication factor of new topics. If it isn't set, it is at most the number of brokers.";
     "delete.records.purgatory.purge.interval.requests": Int = "1", Any; ReadOnly Accepts;
         "The purge interval, in requests, of the DeleteRecords purgatory. Klamm needs no purge.";
     "delete.topic.enable": Boolean = "true", Any; ReadOnly Acts;

@@ -12,8 +12,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "With tiered storage: whether an empty follower starts at the last tiered offset.";
     "leader.imbalance.check.interval.seconds": Long = "300", AtLeast(1); ReadOnly Acts;
         "How often the controller checks for partitions without their preferred leader.";
-    "min.insync.replicas": Int = "1", AtLeast(1); ClusterWide Acts;
-        "The in-sync replicas that a write with acks=all needs.";
+    "min.insync.replicas": Int = "2", AtLeast(1); ClusterWide Acts;
+        "The in-sync replicas that a write with acks=all needs. If it isn't set, it is 1 for fewer than three replicas.";
     "num.replica.fetchers": Int = "1", AtLeast(1); ClusterWide Acts;
         "Parallel streams from one leader. Klamm uses at least one for four cores, and at most 16, or 128 for all leaders. A change applies at a partition's next leader change.";
     "replica.fetch.backoff.ms": Int = "1000", AtLeast(0); ReadOnly Accepts;

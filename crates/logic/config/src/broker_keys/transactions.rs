@@ -25,7 +25,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "transaction.state.log.num.partitions": Int = "50", AtLeast(1); ReadOnly Acts;
         "Partitions of __transaction_state. It can't change after the topic has been created.";
     "transaction.state.log.replication.factor": Short = "3", AtLeast(1); ReadOnly Acts;
-        "Replicas of __transaction_state.";
+        "Replicas of __transaction_state. If it isn't set, the topic starts with the brokers that exist, and grows as more join.";
     "transaction.state.log.segment.bytes": Int = "104857600", AtLeast(1); ReadOnly Acts;
         "Segment size of __transaction_state.";
     "transaction.two.phase.commit.enable": Boolean = "false", Any; ReadOnly Accepts;

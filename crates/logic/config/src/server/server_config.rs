@@ -129,7 +129,7 @@ pub struct TopicCreationConfig {
     /// The default number of partitions. At least 1.
     pub num_partitions: i32,
     /// The default replication factor.
-    pub default_replication_factor: i16,
+    pub default_replication_factor: Option<i16>,
 }
 
 /// The settings of the transaction coordinator.
@@ -321,7 +321,9 @@ impl ServerConfig {
                 auto_create_topics_enable: reader.boolean("auto.create.topics.enable"),
                 delete_topic_enable: reader.boolean("delete.topic.enable"),
                 num_partitions: reader.int("num.partitions"),
-                default_replication_factor: i16::try_from(reader.int("default.replication.factor")).unwrap_or(i16::MAX),
+                default_replication_factor: reader
+                    .given("default.replication.factor")
+                    .map(|_| i16::try_from(reader.int("default.replication.factor")).unwrap_or(i16::MAX)),
             },
             groups: GroupConfig::read(reader),
             share: ShareConfig::read(reader, node_id),

@@ -75,7 +75,7 @@ fn a_configuration_file_of_apache_kafka_works_unchanged() {
     assert_eq!(config.listeners.inter_broker, "PLAINTEXT");
     assert_eq!(config.log_dirs, [PathBuf::from("/tmp/data/2")]);
     assert_eq!(config.metadata_log_dir, PathBuf::from("/tmp/data/2"));
-    assert_eq!(config.topics.default_replication_factor, 3);
+    assert_eq!(config.topics.default_replication_factor, Some(3));
     assert_eq!(config.defaults.topic_value("min.insync.replicas").as_deref(), Some("2"));
     assert_eq!(config.groups.offsets_topic_num_partitions, 50);
     assert_eq!(config.sessions.heartbeat_interval, Duration::from_millis(250));

@@ -1,6 +1,7 @@
 //! The first metadata records of a new cluster: its id, its format level and its first users. The format level is a
 //! number that selects the formats that all nodes write.
 
+use config::MinIsr;
 use types::ErrorCode;
 
 use super::balance::founding_record;
@@ -12,7 +13,7 @@ use crate::undo::FOUNDED_WITH_UNDO;
 
 /// Builds the first metadata records of a cluster. An existing cluster id is never replaced.
 ///
-/// The node's `min.insync.replicas` becomes the dynamic default of all brokers, as in Kafka with KIP-966. If each node
+/// If the node sets `min.insync.replicas`, that becomes the dynamic default of all brokers, as in Kafka with KIP-966. If each node
 /// used the value from its own properties file, a partition's leader and the controller could have different values.
 /// The leader could then advance the high watermark while the controller still lists a lagging replica as an eligible
 /// leader replica (ELR). That replica could become leader without records that consumers have already read.
@@ -35,7 +36,11 @@ pub fn bootstrap(
             "a cluster's id can't be empty",
         ));
     }
-    let min_isr = context.defaults.min_insync_replicas.max(1).to_string();
+    let min_isr = match context.defaults.min_insync_replicas {
+        MinIsr::Set(value) => Some(value.to_string()),
+        // Nodes of release 0.5 know only stored values.
+        MinIsr::Unset => (Level(request.level) < Level::COPIES).then(|| "1".to_owned()),
+    };
     let mut records = vec![
         ClusterIdentity {
             cluster_id: request.cluster_id.clone(),
@@ -47,8 +52,9 @@ pub fn bootstrap(
             level: 1,
         }
         .into(),
-        config_record(&ConfigResource::DefaultBroker, MIN_INSYNC_REPLICAS, Some(&min_isr)),
     ];
+    records
+        .extend(min_isr.map(|value| config_record(&ConfigResource::DefaultBroker, MIN_INSYNC_REPLICAS, Some(&value))));
     if Level(request.level) > Level::FIRST {
         records.push(ClusterLevel { level: request.level }.into());
     }

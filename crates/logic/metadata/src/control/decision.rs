@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use access::StandardAuthorizer;
+use config::MinIsr;
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, ErrorCode, TimestampMs, TopicId, random_uuid};
 
@@ -72,10 +73,10 @@ impl ApiError {
 pub struct ControlDefaults {
     /// `num.partitions`.
     pub num_partitions: i32,
-    /// `default.replication.factor`.
-    pub default_replication_factor: i16,
-    /// `min.insync.replicas`.
-    pub min_insync_replicas: usize,
+    /// `default.replication.factor`, if it is set.
+    pub default_replication_factor: Option<i16>,
+    /// `min.insync.replicas`, which a new cluster stores for all brokers.
+    pub min_insync_replicas: MinIsr,
     /// `unclean.leader.election.enable`.
     pub unclean_leader_election_enable: bool,
     /// The keys of the balancer, and the limit of replicas on a broker.
@@ -89,12 +90,12 @@ pub struct ControlDefaults {
 }
 
 impl Default for ControlDefaults {
-    /// Kafka's defaults, and Klamm's for its own keys.
+    /// A controller without settings.
     fn default() -> Self {
         Self {
             num_partitions: 1,
-            default_replication_factor: 1,
-            min_insync_replicas: 1,
+            default_replication_factor: None,
+            min_insync_replicas: MinIsr::Unset,
             unclean_leader_election_enable: false,
             balance: BalanceSettings::default(),
             undo: UndoSettings::default(),

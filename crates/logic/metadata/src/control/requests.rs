@@ -11,6 +11,7 @@ use super::schema_ids::store_schema_id;
 use super::security::{
     alter_scram_credentials, create_acls, create_token, delete_acls, expire_token, remove_expired_tokens, renew_token,
 };
+use super::topics::default_replicas::grow_internal_topics;
 use super::topics::kept_topics::{expire_kept_topics, preview_deletion, purge_topic};
 use super::topics::store_outcome::store_outcome;
 use super::topics::undelete_topic::undelete_topic;
@@ -71,7 +72,7 @@ requests! {
     AlterPartitionReassignments from Client: alter_partition_reassignments(image, request, context),
     UnregisterBroker from Client: unregister_broker(image, request, context)?,
     AlterClientQuotas from Client: alter_client_quotas(image, request),
-    UpdateFeatures from Client: update_features(image, request)?,
+    UpdateFeatures from Client: update_features(image, request, context.defaults)?,
     CreateAcls from Client: create_acls(image, request)?,
     DeleteAcls from Client: delete_acls(image, request)?,
     AlterScramCredentials from Client: alter_scram_credentials(image, request)?,
@@ -109,6 +110,7 @@ requests! {
     RebalanceLeaders from Controller: rebalance_leaders(image, request, context),
     BalancerStep from Controller: balancer_step(image, request, context),
     ExpireKeptTopics from Controller: expire_kept_topics(image, request),
+    GrowInternalTopics from Controller: grow_internal_topics(image, request, context),
     RemoveExpiredTokens from Controller: remove_expired_tokens(image, request, context.now),
 }
 

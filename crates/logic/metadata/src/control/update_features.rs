@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 
 use types::ErrorCode;
 
+use super::partitions::min_isr_change::drop_former_default;
 use super::raise_level::raise_level;
-use super::{ApiError, Decision};
+use super::{ApiError, ControlDefaults, Decision};
 use crate::features::{KAFKA_FEATURES, KafkaFeature};
 use crate::image::MetadataImage;
-use crate::levels::LEVEL_FEATURE;
+use crate::levels::{LEVEL_FEATURE, Level};
 use crate::proto::{FeatureLevel, FeatureUpdate, UpdateFeaturesRequest, UpdateFeaturesResponse, UpgradeType};
 
 /// Handles UpdateFeatures. With `validate_only`, the response is the same, but no records are produced.
@@ -19,6 +20,7 @@ use crate::proto::{FeatureLevel, FeatureUpdate, UpdateFeaturesRequest, UpdateFea
 pub fn update_features(
     image: &MetadataImage,
     request: &UpdateFeaturesRequest,
+    defaults: &ControlDefaults,
 ) -> Result<Decision<UpdateFeaturesResponse>, ApiError> {
     let mut records = Vec::new();
     let mut names = BTreeSet::new();
@@ -35,7 +37,11 @@ pub fn update_features(
             )
         };
         if update.name == LEVEL_FEATURE {
-            records.extend(raise_level(image, update.level, &request.controllers).map_err(invalid)?);
+            let raised = raise_level(image, update.level, &request.controllers).map_err(invalid)?;
+            let level = Level(update.level.unsigned_abs());
+            let changes_defaults = image.level() < Level::COPIES && level >= Level::COPIES;
+            records.extend(raised);
+            records.extend(drop_former_default(image, defaults).filter(|_| changes_defaults));
             continue;
         }
         let (feature, level) = checked(image, update).map_err(invalid)?;

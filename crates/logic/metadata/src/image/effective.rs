@@ -3,6 +3,7 @@
 //! The topic's own value takes precedence, then the cluster-wide dynamic default, then the caller's static default. A
 //! single broker's dynamic value is ignored, because a decision must not depend on which broker is the leader.
 
+use config::MinIsr;
 use types::TopicName;
 
 use super::MetadataImage;
@@ -13,15 +14,10 @@ pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 
 impl MetadataImage {
-    /// The topic's `min.insync.replicas`. `static_default` is the value from the calling node's static configuration.
-    ///
-    /// The result can exceed the number of replicas. As in Kafka, callers then use the number of replicas.
+    /// The topic's `min.insync.replicas`. It never comes from a properties file, so that all nodes agree (`broker_settings`).
     #[must_use]
-    pub fn min_insync_replicas(&self, topic: &TopicName, static_default: usize) -> usize {
-        self.effective(topic, MIN_INSYNC_REPLICAS)
-            .and_then(|value| value.parse().ok())
-            .unwrap_or(static_default)
-            .max(1)
+    pub fn min_insync_replicas(&self, topic: &TopicName) -> MinIsr {
+        MinIsr::parse(self.effective(topic, MIN_INSYNC_REPLICAS))
     }
 
     /// The topic's `unclean.leader.election.enable`.

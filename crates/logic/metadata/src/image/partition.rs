@@ -138,6 +138,12 @@ impl PartitionRegistration {
         !self.adding.is_empty() || !self.removing.is_empty()
     }
 
+    /// The number of replicas, without those that a reassignment is adding.
+    #[must_use]
+    pub fn replication_factor(&self) -> usize {
+        self.replicas.len().saturating_sub(self.adding.len())
+    }
+
     /// Whether the partition is under-replicated. As in Kafka, the replicas that a reassignment adds are left out of
     /// the expected ISR size until the reassignment completes. So a reassignment causes no alarm while the old replicas
     /// are in sync.

@@ -112,7 +112,9 @@ fn describe(
     let entries = match &wanted {
         ConfigResource::Topic(topic) => {
             check_topic(&image, topic)?;
-            describe_topic(image.topic_config(topic), is_wanted, &node.configs(&image))
+            let partitions = image.topic(topic.as_str()).into_iter().flat_map(|it| &it.partitions);
+            let replicas = partitions.map(|it| it.replication_factor()).max().unwrap_or(1);
+            describe_topic(image.topic_config(topic), replicas, is_wanted, &node.configs(&image))
         }
         ConfigResource::DefaultBroker => describe_cluster_default(&node.configs(&image)),
         ConfigResource::Broker(id) => {

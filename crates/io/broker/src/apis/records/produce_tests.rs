@@ -10,7 +10,7 @@ use crate::apis::records::produce_outcome::RECORD_ERRORS_SINCE;
 fn settings() -> PartitionSettings {
     PartitionSettings {
         log: storage::LogConfig::default().into(),
-        min_insync_replicas: 1,
+        min_insync_replicas: config::MinIsr::Set(1),
         log_append_time: false,
         max_message_bytes: 10_000,
         max_decompressed_record_bytes: usize::MAX,

@@ -26,7 +26,7 @@ async fn leader(lease: Duration) -> (LoneBroker, Arc<Partition>) {
     context.shared.lease.renew(Instant::now() + lease);
     let partition = context.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
     let mut settings = (*partition.settings()).clone();
-    settings.min_insync_replicas = 1;
+    settings.min_insync_replicas = config::MinIsr::Set(1);
     partition.apply_settings(settings);
     commit_isr(&partition, 1, &[1, 2]);
     (lone, partition)

@@ -117,18 +117,19 @@ fn to_response(
         .with_num_partitions(created.partitions)
         .with_replication_factor(i16::try_from(created.replication_factor).unwrap_or(-1));
     if version >= FIRST_VERSION_WITH_DETAILS {
-        result.configs = Some(configs(broker, topic));
+        result.configs = Some(configs(broker, topic, created));
     }
     result
 }
 
 /// The topic's configuration, as in DescribeConfigs.
-fn configs(broker: &BrokerContext, topic: &CreatableTopic) -> Vec<CreatableTopicConfigs> {
+fn configs(broker: &BrokerContext, topic: &CreatableTopic, created: &CreateTopicResult) -> Vec<CreatableTopicConfigs> {
     let own = topic
         .configs
         .iter()
         .filter_map(|config| Some((config.name.as_str(), config.value.as_ref()?.as_str())));
-    config::describe::effective_topic(own, &broker.replicas.configs(&broker.shared.image.load()))
+    let replicas = usize::try_from(created.replication_factor).unwrap_or(1);
+    config::describe::effective_topic(own, replicas, &broker.replicas.configs(&broker.shared.image.load()))
         .into_iter()
         .map(|entry| {
             CreatableTopicConfigs::default()

@@ -49,7 +49,7 @@ pub(super) fn cancel(
     let moved = image.running_move(id)?;
     let builder = PartitionChangeBuilder::new(Liveness::of(image), id, defaults)?;
     let partition = builder.partition();
-    let min_isr = image.min_insync_replicas(&image.topic_by_id(id.topic_id)?.name, defaults.min_insync_replicas);
+    let min_isr = image.min_insync_replicas(&image.topic_by_id(id.topic_id)?.name);
     let is_safe = |replicas: &Vec<BrokerId>| {
         let in_sync = replicas
             .iter()
@@ -59,7 +59,7 @@ pub(super) fn cancel(
             .iter()
             .chain(&partition.elr)
             .chain(&partition.last_known_elr);
-        in_sync.count() >= min_isr.min(replicas.len()) || electable.all(|replica| replicas.contains(replica))
+        in_sync.count() >= min_isr.effective(replicas.len()) || electable.all(|replica| replicas.contains(replica))
     };
     // A move that keeps a dead replica never ends. If the min ISR needs its new replica, that one replaces the dead one.
     let lagging = difference(&partition.removing, &partition.isr);

@@ -13,6 +13,7 @@ use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 
 use crate::control::balance::new_broker_record;
 use crate::control::configs::tiered_topics;
+use crate::control::partitions::min_isr_change::adopt_brokers_value;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
 use crate::control::schema_ids::unknown_ids_record;
 use crate::control::topics::kept_topics::unclean_records;
@@ -91,7 +92,13 @@ pub fn register_broker(
     }
 
     let unclean = unclean_partitions(image, request)?;
-    let mut records = leave_leaderships(image, request, &unclean, context);
+    // Both steps can change a partition, so the second must see the first.
+    let mut records = adopt_brokers_value(image, &request.features, context.defaults);
+    let mut adopted = image.clone();
+    adopted
+        .replay_all(&records)
+        .map_err(|error| RegisterBrokerError::Invalid(error.to_string()))?;
+    records.extend(leave_leaderships(&adopted, request, &unclean, context));
     records.extend(unclean_records(image, id.0, |kept| {
         let is_unclean = match &unclean {
             Unclean::All => true,

@@ -47,8 +47,8 @@ pub(super) fn after_stop(
         let mut stopped = image.clone();
         stopped.replay_all(stop).map_err(invalid)?;
         if !stopped.is_mirrored(topic.id) {
-            let min_isr = image.min_insync_replicas(&topic.name, context.defaults.min_insync_replicas);
-            records.extend(alter_configs(&stopped, &claim(image, min_isr < 2), context).records);
+            let is_one = image.min_insync_replicas(&topic.name) == config::MinIsr::Set(1);
+            records.extend(alter_configs(&stopped, &claim(image, is_one), context).records);
         }
     }
     Ok(records)

@@ -138,7 +138,7 @@ fn reassign(
         return Err(ReassignmentError::NoneInSync);
     }
     if is_waiting_for_reports(partition)
-        && let Some(broker) = eligible_last(image, id, context.defaults)
+        && let Some(broker) = eligible_last(image, id)
             .into_iter()
             .find(|broker| !replicas.contains(broker))
     {

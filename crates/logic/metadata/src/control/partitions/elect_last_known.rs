@@ -15,7 +15,7 @@ use super::eligibility::can_be_elected;
 use super::log_comparison::{Choice, compare, is_missing};
 use super::release_5_order;
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
-use crate::control::{ControlContext, ControlDefaults, Decision};
+use crate::control::{ControlContext, Decision};
 use crate::image::{MIN_INSYNC_REPLICAS, MetadataImage, PartitionRegistration};
 use crate::proto::{ElectLastKnownRequest, ElectLastKnownResponse, FormerLog, LogEndReport, MetadataRecord};
 
@@ -62,7 +62,7 @@ pub fn elect_last_known(
         let Some(id) = id.filter(|id| !elected.contains_key(id)) else {
             continue;
         };
-        let record = choose(image, id, &item.reports, context.defaults).and_then(|choice| {
+        let record = choose(image, id, &item.reports).and_then(|choice| {
             let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
             // After an undelete, only an unclean election makes the leader end the open transactions.
             let is_proven = choice.is_proven && !builder.partition().is_returning();
@@ -89,12 +89,7 @@ pub(super) fn elect_chosen(builder: PartitionChangeBuilder<'_>, choice: Choice) 
     builder.election(Election::Compared(choice)).build()
 }
 
-fn choose(
-    image: &MetadataImage,
-    id: TopicIdPartition,
-    reports: &[LogEndReport],
-    defaults: &ControlDefaults,
-) -> Option<Choice> {
+fn choose(image: &MetadataImage, id: TopicIdPartition, reports: &[LogEndReport]) -> Option<Choice> {
     let partition = image.partition(id)?;
     let mut reports = current_reports(image, id, reports);
     let has_reported = |broker: BrokerId| reports.iter().any(|report| report.broker_id == broker.0);
@@ -103,7 +98,7 @@ fn choose(
         let is_due = |broker: &BrokerId| !has_reported(*broker) && can_be_elected(image, id, *broker);
         let waits = partition.is_returning() && partition.last_known_elr.iter().any(is_due);
         let is_enough = !waits && has_majority_with_witness(partition, &has_reported);
-        let choice = is_enough.then(|| compare(image, id, &reports, defaults));
+        let choice = is_enough.then(|| compare(image, id, &reports));
         return choice.flatten().filter(|choice| choice.is_proven);
     }
     // After an undelete or a rescue, the list names the logs of its plan.
@@ -112,7 +107,7 @@ fn choose(
     if waits_for_disk(image, id, &reports) {
         return None;
     }
-    compare(image, id, &reports, defaults)
+    compare(image, id, &reports)
 }
 
 /// Whether an election could lose records that a missing disk has.
@@ -139,10 +134,9 @@ pub(super) fn best_reported(
     id: TopicIdPartition,
     reports: &[LogEndReport],
     first: BrokerId,
-    defaults: &ControlDefaults,
 ) -> Option<Choice> {
     let reports = current_reports(image, id, reports);
-    let choice = compare(image, id, &reports, defaults)?;
+    let choice = compare(image, id, &reports)?;
     // The operator may have overruled the wait for a majority.
     let is_proven = false;
     let has_first = reports.iter().any(|report| report.broker_id == first.0);
@@ -166,9 +160,9 @@ fn current_reports<'a>(
 }
 
 /// The replicas of a waiting partition that may have records which the others lack.
-pub(super) fn eligible_last(image: &MetadataImage, id: TopicIdPartition, defaults: &ControlDefaults) -> Vec<BrokerId> {
+pub(super) fn eligible_last(image: &MetadataImage, id: TopicIdPartition) -> Vec<BrokerId> {
     match image.partition(id).map(|partition| &partition.former_members[..]) {
-        None | Some([]) => release_5_order::eligible_last(image, id, defaults).collect(),
+        None | Some([]) => release_5_order::eligible_last(image, id).collect(),
         Some(members) => {
             let last = members.iter().filter(|member| member.was_eligible_last());
             last.map(|member| member.broker).collect()

@@ -141,7 +141,7 @@ fn elect(
     let choice = logs
         .filter(|_| unclean)
         .zip(builder.first_available())
-        .and_then(|(logs, first)| best_reported(image, id, &logs.reports, first, context.defaults));
+        .and_then(|(logs, first)| best_reported(image, id, &logs.reports, first));
     let record = match choice {
         Some(choice) => elect_chosen(builder, choice),
         None if unclean => builder.election(Election::Unclean).build(),

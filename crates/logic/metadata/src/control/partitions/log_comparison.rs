@@ -25,7 +25,6 @@ use types::{BrokerId, TopicIdPartition};
 
 use super::eligibility::Liveness;
 use super::release_5_order;
-use crate::control::ControlDefaults;
 use crate::image::{MetadataImage, Mirroring, PartitionRegistration};
 use crate::levels::Level;
 use crate::proto::{FormerLog, LogDetails, LogEndReport};
@@ -71,12 +70,7 @@ struct Currency {
 }
 
 /// Compares the reports of active replicas. `None` if none of them has a log.
-pub(super) fn compare(
-    image: &MetadataImage,
-    id: TopicIdPartition,
-    reports: &[&LogEndReport],
-    defaults: &ControlDefaults,
-) -> Option<Choice> {
+pub(super) fn compare(image: &MetadataImage, id: TopicIdPartition, reports: &[&LogEndReport]) -> Option<Choice> {
     let partition = image.partition(id)?;
     let mut logs: Vec<Candidate<'_>> = reports
         .iter()
@@ -86,7 +80,7 @@ pub(super) fn compare(
     let compared = logs.iter().map(|log| log.broker).collect();
     if image.level() < Level::ELECTIONS || bugs::is_planted(bugs::Bug::ElectByLastBatch) {
         return Some(Choice {
-            leader: release_5_order::longest(image, id, reports, defaults)?,
+            leader: release_5_order::longest(image, id, reports)?,
             is_proven: false,
             compared,
             deleted_below: 0,

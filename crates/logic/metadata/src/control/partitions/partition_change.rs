@@ -23,6 +23,7 @@
 //!   wait for such a replica.
 //! - A broker in maintenance leads only while no other member of the ISR can take writes. It stays in the ISR.
 
+use config::MinIsr;
 use types::{BrokerId, TopicIdPartition};
 
 pub(crate) use super::eligibility::Liveness;
@@ -81,7 +82,7 @@ pub(crate) struct PartitionChangeBuilder<'a> {
     id: TopicIdPartition,
     partition: &'a PartitionRegistration,
     liveness: Liveness<'a>,
-    min_isr: usize,
+    min_isr: MinIsr,
     election: Election,
     unclean: Option<UncleanReplica>,
     deleted: Option<DeletedRecords>,
@@ -104,7 +105,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             id,
             partition,
             liveness,
-            min_isr: image.min_insync_replicas(&topic.name, defaults.min_insync_replicas),
+            min_isr: image.min_insync_replicas(&topic.name),
             election: if unclean { Election::Unclean } else { Election::Online },
             unclean: None,
             deleted: None,
@@ -127,7 +128,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// Sets the `min.insync.replicas` that applies after this decision.
-    pub(crate) fn min_isr(mut self, min_isr: usize) -> Self {
+    pub(crate) fn min_isr(mut self, min_isr: MinIsr) -> Self {
         self.min_isr = min_isr;
         self
     }
@@ -298,8 +299,8 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// Whether the new ISR is large enough for the high watermark to advance.
     fn may_commit(&self) -> bool {
         // As on the leader, the replicas that are being added don't raise the effective min ISR.
-        let settled = self.replicas.len().saturating_sub(self.adding.len()).max(1);
-        self.isr.len() >= self.min_isr.min(settled)
+        let settled = self.replicas.len().saturating_sub(self.adding.len());
+        self.isr.len() >= self.min_isr.effective(settled)
     }
 
     /// The replicas outside the new ISR and `elr` that were once in them, the latest first.

@@ -5,17 +5,11 @@
 use types::{BrokerId, LeaderEpoch, TopicIdPartition};
 
 use super::eligibility::Liveness;
-use crate::control::ControlDefaults;
 use crate::image::MetadataImage;
 use crate::proto::LogEndReport;
 
 /// The replica with the newest last batch. `reports` is in the order of the assignment.
-pub(super) fn longest(
-    image: &MetadataImage,
-    id: TopicIdPartition,
-    reports: &[&LogEndReport],
-    defaults: &ControlDefaults,
-) -> Option<BrokerId> {
+pub(super) fn longest(image: &MetadataImage, id: TopicIdPartition, reports: &[&LogEndReport]) -> Option<BrokerId> {
     let partition = image.partition(id)?;
     // If several logs are equally long, the first replica with room on its disk wins. `max_by_key` returns the last
     // maximum, so the order is reversed.
@@ -27,7 +21,7 @@ pub(super) fn longest(
     // A log whose records have all expired has no epoch. If it ends later, the other logs have only deleted records, and would
     // use offsets again that consumers have passed. That is certain only for a replica that was eligible last, because any
     // other one may have missed an unclean election. A log that ends at 0 may be on a new disk, so the next one counts.
-    let expired = eligible_last(image, id, defaults)
+    let expired = eligible_last(image, id)
         .filter_map(|member| reports.iter().find(|report| report.broker_id == member.0))
         .find(|report| report.log_end_offset > 0)
         .filter(|report| report.last_epoch == LeaderEpoch::NONE.0 && report.log_end_offset > longest.log_end_offset);
@@ -39,17 +33,20 @@ pub(super) fn longest(
 /// A replica joins the last known ELR at its front, and those of META-12 at its end. If records were committed since the last
 /// unclean election, at least `min.insync.replicas` have joined at the front (META-5). After an undelete or a rescue, the list
 /// only names the holders of logs.
-pub(super) fn eligible_last(
-    image: &MetadataImage,
-    id: TopicIdPartition,
-    defaults: &ControlDefaults,
-) -> impl Iterator<Item = BrokerId> {
-    let min_isr = image.topic_by_id(id.topic_id).map_or(0, |topic| {
-        image.min_insync_replicas(&topic.name, defaults.min_insync_replicas)
-    });
+pub(super) fn eligible_last(image: &MetadataImage, id: TopicIdPartition) -> impl Iterator<Item = BrokerId> {
+    let topic = image.topic_by_id(id.topic_id);
+    let min_isr = topic
+        .map(|topic| image.min_insync_replicas(&topic.name))
+        .unwrap_or_default();
     image
         .partition(id)
         .filter(|partition| partition.leader_epoch != partition.undelete_epoch)
         .into_iter()
-        .flat_map(move |partition| partition.last_known_elr.iter().copied().take(min_isr))
+        .flat_map(move |partition| {
+            partition
+                .last_known_elr
+                .iter()
+                .copied()
+                .take(min_isr.value(partition.replication_factor()))
+        })
 }

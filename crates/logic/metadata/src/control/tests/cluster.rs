@@ -38,9 +38,10 @@ impl Cluster {
         Self::at(Level::NEWEST, min_insync_replicas)
     }
 
+    /// A min ISR of 0 leaves the key unset.
     pub(crate) fn at(level: Level, min_insync_replicas: usize) -> Self {
         let defaults = ControlDefaults {
-            min_insync_replicas,
+            min_insync_replicas: config::MinIsr::parse(Some(&min_insync_replicas.to_string())),
             ..ControlDefaults::default()
         };
         let mut cluster = Self {

@@ -10,6 +10,7 @@ mod comparisons;
 mod configs;
 mod coordinator_topics;
 mod damaged_replicas;
+mod default_replicas;
 mod directories;
 mod elections;
 mod events;

@@ -265,16 +265,14 @@ fn take(cluster: &mut Cluster, step: Step) {
 /// to have all visible records.
 fn eligible_replicas_hold_everything(cluster: &Cluster, holders: &mut BTreeMap<TopicIdPartition, Vec<i32>>) {
     for topic in cluster.image.topics() {
-        let min_isr = cluster
-            .image
-            .min_insync_replicas(&topic.name, cluster.defaults.min_insync_replicas);
+        let min_isr = cluster.image.min_insync_replicas(&topic.name);
         for (partition, registration) in topic.partitions() {
             let id = TopicIdPartition {
                 topic_id: topic.id,
                 partition,
             };
             let isr: Vec<i32> = registration.isr.iter().map(|id| id.0).collect();
-            let moves = isr.len() >= min_isr.min(registration.replicas.len()) && registration.leader.is_some();
+            let moves = isr.len() >= min_isr.effective(registration.replicas.len()) && registration.leader.is_some();
             let eligible = registration.elr.iter().map(|id| id.0);
             let known = holders
                 .entry(id)

@@ -10,10 +10,11 @@ use crate::control::balance::pin_created;
 use crate::control::configs::tiered_topics;
 use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas, partition_records};
 use crate::control::topics::coordinator_topics::keep_state;
+use crate::control::topics::default_replicas;
 use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
-use crate::image::{ConfigMap, ConfigResource, MetadataImage, broker_ids, config_record};
+use crate::image::{ConfigMap, ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, broker_ids, config_record};
 use crate::proto::{ConfigEntry, CreateTopicItem, CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, Topic};
 use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes};
 use crate::schemas;
@@ -185,6 +186,9 @@ fn create(
         manual(image, item, earlier)?
     };
     let replication_factor = assignments.first().map_or(0, Vec::len);
+    if default_replicas::drops_min_isr(image, item, replication_factor) {
+        configs.remove(MIN_INSYNC_REPLICAS);
+    }
     let partitions = i32::try_from(assignments.len()).unwrap_or(i32::MAX);
     earlier.budget.take(image, &assignments, context.defaults)?;
     context.charge(image, assignments.len())?;
@@ -277,14 +281,7 @@ fn automatic(
     if partitions == 0 {
         return Err(CreateTopicError::InvalidPartitions);
     }
-    let factor = if item.replication_factor == -1 {
-        i32::from(context.defaults.default_replication_factor)
-    } else {
-        item.replication_factor
-    };
-    let factor = usize::try_from(factor)
-        .ok()
-        .filter(|count| *count > 0 && *count <= 32_767);
+    let factor = default_replicas::replication_factor(image, item, context.defaults);
     let factor = factor.ok_or(CreateTopicError::InvalidReplicationFactor)?;
     earlier.budget.check_partitions(partitions)?;
     if item.wait_for_replication {

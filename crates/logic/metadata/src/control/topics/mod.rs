@@ -4,6 +4,7 @@ pub(crate) mod assignment;
 pub(crate) mod coordinator_topics;
 pub(crate) mod create_partitions;
 pub(crate) mod create_topics;
+pub(crate) mod default_replicas;
 pub(crate) mod delete_topics;
 pub(crate) mod kept_topics;
 pub(crate) mod letter_case;

@@ -11,8 +11,8 @@ use thiserror::Error;
 use types::BrokerId;
 
 use crate::balance::{BrokerSlot, Disk, Placer, Spread};
-use crate::control::ControlContext;
 use crate::control::topics::topic_rules::Budget;
+use crate::control::{ControlContext, ControlDefaults};
 use crate::image::MetadataImage;
 
 const FULL_DISK: Disk = Disk { total: 1, free: 0 };
@@ -58,9 +58,8 @@ pub(crate) fn place(
     budget: &Budget,
     context: &mut ControlContext<'_>,
 ) -> Result<Vec<Vec<BrokerId>>, PlacementError> {
-    let slots: Vec<_> = image
-        .brokers()
-        .filter_map(|broker| Some((broker.id, candidate(image, broker.id, context)?)))
+    let slots: Vec<_> = candidates(image, context.defaults)
+        .map(|id| (id, slot(image, id, context)))
         .collect();
     let (wanted, registered) = (replication_factor, image.brokers().count());
     if wanted == 0 {
@@ -83,11 +82,19 @@ pub(crate) fn place(
     Ok(placer.place(&mut topic, partitions, wanted, context.random))
 }
 
-fn candidate(image: &MetadataImage, id: BrokerId, context: &ControlContext<'_>) -> Option<BrokerSlot> {
+/// The brokers that take new replicas.
+pub(super) fn candidates<'a>(
+    image: &'a MetadataImage,
+    defaults: &'a ControlDefaults,
+) -> impl Iterator<Item = BrokerId> + 'a {
+    let stays = |id: &BrokerId| image.broker_slot(*id, &defaults.balance).leaving.is_none() && !image.is_cordoned(*id);
+    image.brokers().map(|broker| broker.id).filter(stays)
+}
+
+fn slot(image: &MetadataImage, id: BrokerId, context: &ControlContext<'_>) -> BrokerSlot {
     let reported = context.disks.get(&id).copied();
-    let slot = BrokerSlot {
+    BrokerSlot {
         disk: image.is_broker_full(id).then_some(FULL_DISK).or(reported),
         ..image.broker_slot(id, &context.defaults.balance)
-    };
-    (slot.leaving.is_none() && !image.is_cordoned(id)).then_some(slot)
+    }
 }

@@ -1,0 +1,141 @@
+//! The replicas of topics whose replication factor the operator hasn't set.
+//!
+//! Such a topic gets three replicas, or as many as there are brokers. An internal topic is often created while the cluster is still
+//! starting, and holds the state of all groups or transactions. So it grows when more brokers join.
+
+use std::collections::BTreeMap;
+
+use config::USUAL_REPLICAS;
+use types::{BrokerId, TopicIdPartition};
+
+use super::placement::candidates;
+use super::topic_rules::Budget;
+use crate::broker_settings::{
+    DEFAULT_FACTOR, OFFSETS_FACTOR, SHARE_STATE_FACTOR, SHARE_STATE_MIN_ISR, TRANSACTIONS_FACTOR, TRANSACTIONS_MIN_ISR,
+};
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::{ControlContext, ControlDefaults, Decision};
+use crate::image::{MetadataImage, PartitionRegistration};
+use crate::proto::{CreateTopicItem, GrowInternalTopicsRequest, GrowInternalTopicsResponse, MetadataRecord};
+use crate::schemas::{SCHEMAS_TOPIC, is_registrys};
+
+/// A topic that brokers create for themselves, with the broker keys for its replicas.
+struct InternalTopic {
+    name: &'static str,
+    factor_keys: &'static [&'static str],
+    min_isr_key: Option<&'static str>,
+}
+
+const INTERNAL_TOPICS: [InternalTopic; 4] = [
+    InternalTopic {
+        name: "__consumer_offsets",
+        factor_keys: &[OFFSETS_FACTOR],
+        min_isr_key: None,
+    },
+    InternalTopic {
+        name: "__transaction_state",
+        factor_keys: &[TRANSACTIONS_FACTOR],
+        min_isr_key: Some(TRANSACTIONS_MIN_ISR),
+    },
+    InternalTopic {
+        name: "__share_group_state",
+        factor_keys: &[SHARE_STATE_FACTOR, OFFSETS_FACTOR],
+        min_isr_key: Some(SHARE_STATE_MIN_ISR),
+    },
+    InternalTopic {
+        name: SCHEMAS_TOPIC,
+        factor_keys: &[OFFSETS_FACTOR],
+        min_isr_key: None,
+    },
+];
+
+fn growing_topics(image: &MetadataImage) -> impl Iterator<Item = &'static InternalTopic> {
+    let is_unset = |topic: &&InternalTopic| topic.factor_keys.iter().all(|key| image.is_unset_on_brokers(key));
+    INTERNAL_TOPICS.iter().filter(is_unset)
+}
+
+/// The internal topic that a broker creates with `item`, if its replication factor isn't set.
+fn growing_topic(image: &MetadataImage, item: &CreateTopicItem) -> Option<&'static InternalTopic> {
+    growing_topics(image).find(|topic| item.wait_for_replication && topic.name == item.name)
+}
+
+/// The replication factor of a new topic. `None` if the request's factor is invalid.
+pub(super) fn replication_factor(
+    image: &MetadataImage,
+    item: &CreateTopicItem,
+    defaults: &ControlDefaults,
+) -> Option<usize> {
+    let usual = || candidates(image, defaults).count().clamp(1, USUAL_REPLICAS);
+    let factor = match (item.replication_factor, defaults.default_replication_factor) {
+        _ if growing_topic(image, item).is_some() => usual(),
+        (-1, Some(factor)) => usize::try_from(factor).ok()?,
+        (-1, None) => image.setting_of_brokers(DEFAULT_FACTOR).unwrap_or_else(usual),
+        (factor, _) => usize::try_from(factor).ok()?,
+    };
+    (1..=32_767).contains(&factor).then_some(factor)
+}
+
+/// Whether a new internal topic goes without the min ISR in `item`. That default is meant for three replicas, and would make
+/// a smaller cluster depend on each broker.
+pub(super) fn drops_min_isr(image: &MetadataImage, item: &CreateTopicItem, factor: usize) -> bool {
+    let key = growing_topic(image, item).and_then(|topic| topic.min_isr_key);
+    factor < USUAL_REPLICAS && key.is_some_and(|key| image.is_unset_on_brokers(key))
+}
+
+/// The brokers that can copy a partition now.
+fn targets(image: &MetadataImage, defaults: &ControlDefaults) -> Vec<BrokerId> {
+    let is_ready = |id: &BrokerId| image.is_active(*id) && !image.is_broker_full(*id);
+    candidates(image, defaults).filter(is_ready).collect()
+}
+
+/// The partitions of internal topics that lack a replica, and can get one from `targets`.
+fn short_partitions<'a>(
+    image: &'a MetadataImage,
+    targets: &'a [BrokerId],
+) -> impl Iterator<Item = (TopicIdPartition, &'a PartitionRegistration)> {
+    // Another registry may have chosen the factor of its topic.
+    let own = growing_topics(image).filter(|it| it.name != SCHEMAS_TOPIC || is_registrys(image, it.name));
+    let topics = own.filter_map(|it| image.topic(it.name));
+    let partitions = topics.flat_map(|topic| topic.partitions_with_ids());
+    partitions.map(|(id, it)| (id, &**it)).filter(|(_, it)| {
+        let has_target = targets.iter().any(|target| !it.replicas.contains(target));
+        it.replicas.len() < USUAL_REPLICAS && it.leader.is_some() && !it.is_reassigning() && has_target
+    })
+}
+
+/// Whether [`grow_internal_topics`] has work.
+#[must_use]
+pub fn can_grow_internal_topics(image: &MetadataImage, defaults: &ControlDefaults) -> bool {
+    short_partitions(image, &targets(image, defaults)).next().is_some()
+}
+
+/// Starts the reassignments that add replicas to internal topics. They prefer another rack, and then share the work evenly.
+pub(in crate::control) fn grow_internal_topics(
+    image: &MetadataImage,
+    _: &GrowInternalTopicsRequest,
+    context: &ControlContext<'_>,
+) -> Decision<GrowInternalTopicsResponse> {
+    let targets = targets(image, context.defaults);
+    let rack = |id: &BrokerId| image.broker(*id).and_then(|broker| broker.rack.as_ref());
+    let (mut budget, mut given) = (Budget::default(), BTreeMap::<BrokerId, usize>::new());
+    let grow = |(id, partition): (TopicIdPartition, &PartitionRegistration)| -> Option<MetadataRecord> {
+        let (mut replicas, mut adding) = (partition.replicas.clone(), Vec::new());
+        while replicas.len() < USUAL_REPLICAS {
+            let shares_rack = |target: &BrokerId| replicas.iter().any(|replica| rack(replica) == rack(target));
+            let others = targets.iter().filter(|target| !replicas.contains(target));
+            let Some(&best) = others.min_by_key(|it| (shares_rack(it), given.get(it).copied())) else {
+                break;
+            };
+            *given.entry(best).or_default() += 1;
+            replicas.push(best);
+            adding.push(best);
+        }
+        budget.take_replicas(image, &[adding.clone()], context.defaults).ok()?;
+        let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
+        builder.replicas(replicas, adding, Vec::new()).build()
+    };
+    Decision {
+        records: short_partitions(image, &targets).filter_map(grow).collect(),
+        response: GrowInternalTopicsResponse {},
+    }
+}
