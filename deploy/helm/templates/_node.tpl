@@ -25,10 +25,7 @@
   "controller.quorum.voters" $voters
   "controller.listener.names" $values.listeners.controller.name
   "inter.broker.listener.name" $values.listeners.interbroker.name
-  "default.replication.factor" $replicas
-  "min.insync.replicas" (max 1 (sub $replicas 1))
-  "offsets.topic.replication.factor" $replicas
-  "transaction.state.log.replication.factor" $replicas -}}
+  "default.replication.factor" $replicas -}}
 {{- with $values.clusterId | default ($values.kraft).clusterId }}{{ $_ := set $settings "cluster.id" . }}{{ end -}}
 {{- if or $root.Klamm.hasZones (index $values $group).racks -}}
   {{- $_ := set $settings "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" -}}

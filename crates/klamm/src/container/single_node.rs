@@ -8,10 +8,7 @@ use super::variables::{NodeVariables, ports};
 
 pub(super) const VOTERS: &str = "controller.quorum.voters";
 pub(super) const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
-pub(super) const OFFSETS_REPLICAS: &str = "offsets.topic.replication.factor";
-pub(super) const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
-/// Kafka's default for both replication factors.
-const USUAL_REPLICAS: usize = 3;
+const OFFSETS_REPLICAS: &str = "offsets.topic.replication.factor";
 
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 const AUTHORIZER: &str = "authorizer.class.name";
@@ -49,35 +46,6 @@ impl NodeVariables {
         self.form_single_node()
     }
 
-    /// Lowers the replication factors of the internal topics for a small cluster. With Kafka's default of three, groups
-    /// and transactions would wait for further brokers.
-    pub(super) fn fit_internal_topics(&mut self) {
-        let Some(quorum) = self.get(VOTERS).or_else(|| self.get(BOOTSTRAP_SERVERS)) else {
-            return;
-        };
-        let voters = quorum.split(',').filter(|voter| !voter.trim().is_empty()).count();
-        let number = |key| self.get(key)?.parse::<usize>().ok();
-        let roles = self.get("process.roles").unwrap_or_default();
-        let given = number(OFFSETS_REPLICAS);
-        // Bitnami's image has one replica in any cluster. The other images' brokers with a separate controller are
-        // usually several.
-        let is_small = self.image == Image::Bitnami || voters == 1 && (roles.contains("controller") || given.is_some());
-        let replicas = given.unwrap_or_else(|| voters.max(number("default.replication.factor").unwrap_or(1)));
-        if !is_small || !roles.contains("broker") || replicas >= USUAL_REPLICAS {
-            return;
-        }
-        for key in [OFFSETS_REPLICAS, TRANSACTION_REPLICAS] {
-            if self.get(key).is_none() {
-                self.set(key, &replicas.to_string());
-                self.notes
-                    .push(format!("{key} is {replicas}: set it for a larger cluster."));
-            }
-        }
-        if self.get(TRANSACTION_REPLICAS).as_deref() == Some("1") {
-            self.set_default("transaction.state.log.min.isr", "1");
-        }
-    }
-
     fn replace_zookeeper(&mut self) {
         let note = "ZooKeeper isn't used: this broker is its own controller, and forms a cluster of one node.";
         self.notes.push(note.to_owned());
@@ -98,11 +66,10 @@ impl NodeVariables {
     /// Configures a node that has no roles as a broker that is its own controller.
     fn form_single_node(&mut self) -> Result<()> {
         let id = self.node_id().unwrap_or_else(|| "1".to_owned());
-        self.set_default(OFFSETS_REPLICAS, "1");
         // Refuse a node that seems to be one of several brokers. Without quorum settings, each broker would form a
         // separate cluster with its own data.
         ensure!(
-            ["0", "1"].contains(&id.as_str()) && self.get(OFFSETS_REPLICAS).as_deref() == Some("1"),
+            ["0", "1"].contains(&id.as_str()) && self.get(OFFSETS_REPLICAS).is_none_or(|factor| factor == "1"),
             "node {id} seems to be one of several brokers, but has no controllers (ZooKeeper isn't supported). Set \
              KAFKA_PROCESS_ROLES, KAFKA_CONTROLLER_QUORUM_VOTERS and KAFKA_CONTROLLER_LISTENER_NAMES"
         );

@@ -107,7 +107,6 @@ impl NodeVariables {
         }
         self.derive_listeners();
         self.complete_quorum()?;
-        self.fit_internal_topics();
         self.translate_security(forbids_plaintext)
     }
 

@@ -5,7 +5,7 @@ use config::ServerConfig;
 
 use super::*;
 use crate::container::data_directory::{BITNAMIS_DATA, DATA_VOLUME};
-use crate::container::single_node::{BOOTSTRAP_SERVERS, OFFSETS_REPLICAS, TRANSACTION_REPLICAS};
+use crate::container::single_node::BOOTSTRAP_SERVERS;
 
 const BROKER: &str =
     "KAFKA_NODE_ID=2 KAFKA_PROCESS_ROLES=broker KAFKA_CONTROLLER_QUORUM_VOTERS=1@c:1 KAFKA_CONTROLLER_LISTENER_NAMES=C";
@@ -201,24 +201,12 @@ fn bitnamis_other_names_set_their_keys() {
 }
 
 #[test]
-fn the_internal_topics_fit_a_small_cluster() {
-    for (line, more, expected) in [
-        ("", "", "1"),
-        (APACHE, "", "1"),
-        (APACHE, "KAFKA_DEFAULT_REPLICATION_FACTOR=3", ""),
-        (APACHE, "KAFKA_CONTROLLER_QUORUM_VOTERS=1@c:1,2@d:1,3@e:1", ""),
-        (BROKER, "", ""),
-        (BROKER, "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1", "1"),
-        (BITNAMI, "", "1"),
-        (BITNAMI, "KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:2", "1"),
-        (BITNAMI, "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@a:2,1@b:2", "2"),
-        (BITNAMI, "KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:2,b:2,c:2", ""),
-    ] {
-        for key in [OFFSETS_REPLICAS, TRANSACTION_REPLICAS] {
-            assert_eq!(value(&format!("{line} {more}"), key), expected, "{line} {more}");
+fn the_controller_chooses_the_replicas_of_internal_topics() {
+    for line in ["", APACHE, BROKER, BITNAMI] {
+        for topic in ["offsets.topic", "transaction.state.log"] {
+            assert_eq!(value(line, &format!("{topic}.replication.factor")), "", "{line}");
         }
     }
-    assert_eq!(value("", "transaction.state.log.min.isr"), "1");
 }
 
 #[test]
