@@ -27,7 +27,7 @@ use crate::error_advice::is_refused_with;
 use crate::groups::TopicPartition;
 use crate::partitions::{LogDir, Reassignment, all_log_dirs, all_reassignments, log_dirs_of};
 use crate::quorum::{QuorumDescription, QuorumReplica};
-use crate::topics::{TopicDescription, describe_topics, min_isr_of};
+use crate::topics::{SurvivalGroup, TopicDescription, describe_topics, min_isrs_in, survival_groups, survival_values};
 use crate::usage::Scarcity;
 
 /// The first version of DescribeCluster that can include fenced brokers.
@@ -49,6 +49,8 @@ pub struct ClusterDescription {
     pub nodes: Vec<NodeDescription>,
     /// The partitions, by their faults.
     pub partitions: PartitionHealth,
+    /// The topics, by the faults that their acknowledged records survive.
+    pub survives: Vec<SurvivalGroup>,
     /// The state of the bucket, if the cluster has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bucket: Option<BucketHealth>,
@@ -243,7 +245,7 @@ impl ClusterDescription {
 
     async fn add_partitions(&mut self, cluster: &mut Cluster) -> Result<()> {
         let topics = describe_topics(cluster, &[]).await?;
-        let min_isr = min_isr_of(cluster, &topics).await.unwrap_or_else(|error| {
+        let values = survival_values(cluster, &topics).await.unwrap_or_else(|error| {
             self.check.miss("the min ISRs", &error);
             BTreeMap::new()
         });
@@ -252,7 +254,8 @@ impl ClusterDescription {
             Vec::new()
         });
         let moving = moving.into_iter().map(|one| (one.place(), one)).collect();
-        self.partitions = PartitionHealth::of(&topics, &min_isr, &moving);
+        self.partitions = PartitionHealth::of(&topics, &min_isrs_in(&values), &moving);
+        self.survives = survival_groups(&topics, &values);
         self.add_shared_racks(&topics, &moving);
         Ok(())
     }

@@ -13,12 +13,31 @@ use crate::error_advice::accepted;
 /// The configuration that sets a topic's min ISR.
 pub const MIN_ISR: &str = "min.insync.replicas";
 
+/// Effective values, by topic and key.
+pub type TopicValues = BTreeMap<String, BTreeMap<String, String>>;
+
 /// The effective `min.insync.replicas` of each topic. Topics that were deleted in the meantime are left out.
 pub async fn min_isr_of(cluster: &mut Cluster, topics: &[TopicDescription]) -> Result<BTreeMap<String, usize>> {
+    Ok(min_isrs_in(&values_of(cluster, topics, &[MIN_ISR]).await?))
+}
+
+/// The `min.insync.replicas` of each topic that has one in `values`.
+pub fn min_isrs_in(values: &TopicValues) -> BTreeMap<String, usize> {
+    let found = values.iter();
+    found
+        .filter_map(|(topic, values)| Some((topic.clone(), values.get(MIN_ISR)?.parse().ok()?)))
+        .collect()
+}
+
+pub(super) async fn values_of(
+    cluster: &mut Cluster,
+    topics: &[TopicDescription],
+    keys: &[&str],
+) -> Result<TopicValues> {
     if topics.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let response = cluster.call(&configs_request(topics, Some(MIN_ISR))).await?;
+    let response = cluster.call(&configs_request(topics, Some(keys))).await?;
     let mut values = BTreeMap::new();
     for result in response.results {
         let name = result.resource_name.to_string();
@@ -27,8 +46,13 @@ pub async fn min_isr_of(cluster: &mut Cluster, topics: &[TopicDescription]) -> R
         }
         let what = format!("reading {MIN_ISR} of {name}");
         accepted(&what, result.error_code, result.error_message.as_deref())?;
-        let value = result.configs.into_iter().find_map(|config| config.value);
-        values.extend(value.and_then(|value| Some((name, value.parse().ok()?))));
+        let configs = result.configs.into_iter();
+        values.insert(
+            name,
+            configs
+                .filter_map(|it| Some((it.name.to_string(), it.value?.to_string())))
+                .collect(),
+        );
     }
     Ok(values)
 }
@@ -44,9 +68,8 @@ pub async fn effective_configs(cluster: &mut Cluster, topic: &TopicDescription) 
         .collect())
 }
 
-/// A request for the configuration `key` of each topic, or for all its configurations.
-pub(super) fn configs_request(topics: &[TopicDescription], key: Option<&str>) -> DescribeConfigsRequest {
+/// A request for the configurations `keys` of each topic, or for all its configurations.
+pub(super) fn configs_request(topics: &[TopicDescription], keys: Option<&[&str]>) -> DescribeConfigsRequest {
     let names = Vec::from_iter(topics.iter().map(|topic| topic.topic.as_str()));
-    let keys = key.as_ref().map(std::slice::from_ref);
     client::configs_request(ResourceType::Topic.code(), &names, keys)
 }

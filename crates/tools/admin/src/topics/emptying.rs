@@ -109,7 +109,7 @@ impl Emptying {
 
 /// False if the user may not read the policy. The leaders then refuse the deletion itself.
 async fn is_only_compacted(brokers: &mut Brokers, topic: &TopicDescription) -> Result<bool> {
-    let request = configs_request(std::slice::from_ref(topic), Some("cleanup.policy"));
+    let request = configs_request(std::slice::from_ref(topic), Some(&["cleanup.policy"]));
     let results = brokers.call_any(&request).await?.results;
     let policy = results
         .into_iter()

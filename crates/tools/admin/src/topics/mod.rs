@@ -13,10 +13,11 @@ mod leaders;
 mod listing;
 mod record_deletion;
 mod recovery_plan;
+mod survival;
 mod undeletion;
 
 pub use changes::{add_partitions, creatable_topic, create_topic, delete_topics};
-pub use configs::{MIN_ISR, effective_configs, min_isr_of};
+pub use configs::{MIN_ISR, TopicValues, effective_configs, min_isr_of, min_isrs_in};
 pub use deletion::{Deletion, check_room};
 pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics, topics_in};
 pub use emptying::{Emptied, Emptying};
@@ -28,4 +29,5 @@ pub use leaders::wait_for_leaders;
 pub use listing::{ListedTopic, list_topics};
 pub use record_deletion::delete_records;
 pub use recovery_plan::{Accepted, Doubts, PlannedGroup, PlannedPartition, RecoveryPlan};
+pub use survival::{Survival, SurvivalGroup, survival_groups, survival_values};
 pub use undeletion::{NameTaken, UndeleteOptions, Undeleted, Undeletion, choose_deletion, read_acls};

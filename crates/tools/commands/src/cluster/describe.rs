@@ -6,6 +6,7 @@ use admin::cluster::{ClusterDescription, NodeDescription, QuorumState};
 use admin::command_line::CommandLine;
 use admin::connection::Connection;
 use admin::printable::printable;
+use admin::topics::SurvivalGroup;
 use admin::words::or_dash;
 use anyhow::{Result, bail};
 use clap::Args;
@@ -102,6 +103,12 @@ fn render(cluster: &ClusterDescription, connection: &Connection) -> String {
             count(&partitions.moving, "cluster reassign --list")
         ),
     ];
+    lines.extend((!cluster.survives.is_empty()).then(|| "Topics survive:".to_owned()));
+    for SurvivalGroup { survival, topics } in &cluster.survives {
+        let mark = if survival.synced { "" } else { " (not synced)" };
+        let topics = self::count(topics, "cluster describe --output json");
+        lines.push(format!("  {survival}{mark}: {topics}"));
+    }
     lines.extend(
         cluster
             .bucket

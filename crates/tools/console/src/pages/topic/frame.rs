@@ -44,8 +44,7 @@ pub(crate) async fn page(visit: &Visit) -> Page {
     let open = TABS.iter().find(|(_, value, _)| *value == visit.url.get("tab"));
     let open = open.map_or(Tab::Messages, |(tab, ..)| *tab);
     let summary = Summary::of(&snapshot, topic);
-    let badges = html! { (summary.health.badge()) @if topic.internal { (ui::badge(Tone::Plain, "Internal")) } };
-    let mut page = page.beside_title(badges).actions(actions(visit, &summary));
+    let mut page = page.actions(actions(visit, &summary));
     let gathered = async { tokio::join!(configs::load(visit, name), traffic::load(visit, &snapshot, Some(topic))) };
     let ((entries, traffic), content) = tokio::join!(gathered, async {
         match open {
@@ -77,7 +76,12 @@ pub(crate) async fn page(visit: &Visit) -> Page {
         (page.live("topic-tabs", tabs(&summary, open)))
         (content)
     };
-    page.body(body)
+    let badges = html! {
+        (summary.health.badge())
+        @if topic.internal { (ui::badge(Tone::Plain, "Internal")) }
+        (head::survival(topic, entries.as_ref()))
+    };
+    page.beside_title(badges).body(body)
 }
 
 /// Brokers write the internal topics themselves, so those get no actions.

@@ -1,6 +1,7 @@
 //! The figures and the chart above a topic's tabs. They are low, so that the records stay in sight.
 
 use admin::configs::ConfigEntry;
+use admin::topics::{Survival, TopicDescription};
 use maud::{Markup, Render as _, html};
 
 use super::config_value::readable;
@@ -10,7 +11,7 @@ use crate::pages::groups::lag_time;
 use crate::pages::topics::{Summary, figure};
 use crate::problem::Problem;
 use crate::ui::chart::{Chart, Unit};
-use crate::ui::{self, Stat, format};
+use crate::ui::{self, Stat, Tone, format};
 use crate::url;
 
 /// The chart's height in pixels, with its labels.
@@ -49,6 +50,18 @@ pub(super) fn figures(topic: &Summary<'_>, stored: Option<u64>, configs: Option<
         Stat::new("Retention", kept).remark(kept_remark),
         Stat::new("Furthest behind", figure(lag, loading.groups)).remark(reader),
     ])
+}
+
+/// The badges that say which faults the acknowledged records survive. There are none while the settings are unknown.
+pub(super) fn survival(topic: &TopicDescription, configs: Option<&Entries>) -> Markup {
+    let entries = configs.and_then(|answer| answer.as_deref().ok());
+    let survival = Survival::of(topic, |key| Some(value(entries?, key)).filter(|it| !it.is_empty()));
+    html! {
+        @if let Some(survival) = survival {
+            (ui::badge(Tone::Plain, format!("Survives {survival}")))
+            @if !survival.synced { (ui::badge(Tone::Warning, "Not synced")) }
+        }
+    }
 }
 
 /// The rate now and in the past hour.
