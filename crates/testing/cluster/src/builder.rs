@@ -29,6 +29,7 @@ pub struct ClusterBuilder {
     controllers: usize,
     combined_voters: usize,
     by_bootstrap_servers: bool,
+    sets_replication: bool,
     properties: Vec<(String, String)>,
     disks: Vec<DiskSpec>,
     binary: Option<PathBuf>,
@@ -59,11 +60,19 @@ impl ClusterBuilder {
             controllers: 0,
             combined_voters: COMBINED_VOTERS,
             by_bootstrap_servers: false,
+            sets_replication: true,
             properties: Vec::new(),
             disks: Vec::new(),
             binary: None,
             open_files: None,
         }
+    }
+
+    /// Leaves all replication factors and min ISRs unset.
+    #[must_use]
+    pub fn default_replication(mut self) -> Self {
+        self.sets_replication = false;
+        self
     }
 
     /// Makes only the first `count` brokers controllers.
@@ -219,7 +228,12 @@ impl ClusterBuilder {
                 pair("klamm.http.listener", format!("127.0.0.1:{}", place.ports.http)),
             ];
             properties.extend(self.roles(*place));
-            properties.extend(replication(self.brokers));
+            if self.sets_replication {
+                properties.extend(replication(self.brokers));
+            }
+            // The offsets topic gets only a few partitions, because tests wait until all its partitions exist.
+            properties.push(pair("offsets.topic.num.partitions", 6));
+            properties.push(pair("group.initial.rebalance.delay.ms", 0));
             properties.extend(self.properties.iter().cloned());
             nodes.push(Node::prepare(
                 place.id,
@@ -293,9 +307,6 @@ fn replication(brokers: usize) -> Vec<(String, String)> {
         pair("min.insync.replicas", min_isr),
     ];
     properties.push(pair("offsets.topic.replication.factor", factor));
-    // The offsets topic gets only a few partitions, because tests wait until all its partitions exist.
-    properties.push(pair("offsets.topic.num.partitions", 6));
-    properties.push(pair("group.initial.rebalance.delay.ms", 0));
     for topic in ["transaction.state.log", "share.coordinator.state.topic"] {
         properties.push(pair(&format!("{topic}.replication.factor"), factor));
         properties.push(pair(&format!("{topic}.min.isr"), min_isr));
