@@ -87,7 +87,7 @@ impl Scenario {
             partitions: 1 + i32::try_from(pick(8, 3)).unwrap_or(0),
             chaos_ms: 8_000 + pick(30, 8_000),
             faults,
-            synced: pick(12, 3) == 0,
+            synced: pick(12, 3) < 2,
             churn: pick(16, 2) == 0,
             starts_old: false,
             workload: Workload::Ordinary,
