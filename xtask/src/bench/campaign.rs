@@ -40,6 +40,7 @@ const GROUPS: [Group; 8] = [
             "fan-out",
             "connections",
             "txn-*",
+            "commits-*",
         ],
         run: loads,
     },

@@ -47,6 +47,8 @@ fn copy(session: &Session<'_>) -> anyhow::Result<Figures> {
     Ok(vec![
         ("produce-mb", number(&result["produce"], "mbPerSecond")),
         ("produce-cpu", number(&result["produce"], "cpuSecondsPerGb")),
+        ("disk-mb", number(&result["disk"], "mbPerSecond")),
+        ("disk-cpu", number(&result["disk"], "cpuSecondsPerGb")),
         ("consume-mb", number(&result["consume"], "mbPerSecond")),
         ("consume-cpu", number(&result["consume"], "cpuSecondsPerGb")),
     ])

@@ -1,6 +1,6 @@
-//! The measurements of transactions, on running nodes.
+//! The measurements of transactions and offset commits, on running nodes.
 
-use super::loaded::{Loaded, PARTITIONS, number};
+use super::loaded::{LITTLE_MEMORY, Loaded, PARTITIONS, number};
 use super::results::Figures;
 use super::session::MB;
 use super::throughput::WRITE_MEMORY;
@@ -33,10 +33,32 @@ pub(super) fn measure(loaded: &Loaded<'_>) -> anyhow::Result<()> {
             loaded.repeat_warm(name, WRITE_MEMORY, || loaded.transact(options))
         });
     }
+    loaded.session.attempt("commits-50", |name| {
+        loaded.repeat_warm(name, LITTLE_MEMORY, || loaded.commit_offsets())
+    });
     Ok(())
 }
 
 impl Loaded<'_> {
+    fn commit_offsets(&self) -> anyhow::Result<Figures> {
+        self.on_topic(1, |topic| {
+            let arguments = format!(
+                "commits --topic {topic} --groups 50 --duration {}",
+                self.session.seconds(SECONDS)
+            );
+            self.measured(
+                || self.bench(&arguments),
+                |result, cost| {
+                    vec![
+                        ("rate", number(result, "commitsPerSecond")),
+                        ("cpu", cost.broker_cpu / number(result, "commits") * 1e6),
+                        ("p99", number(&result["latencyMs"], "p99")),
+                    ]
+                },
+            )
+        })
+    }
+
     /// One run, on a new topic.
     fn transact(&self, options: &str) -> anyhow::Result<Figures> {
         let (duration, count) = (self.session.seconds(SECONDS), self.session.scaled(RECORDS));

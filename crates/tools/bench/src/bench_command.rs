@@ -3,6 +3,7 @@
 use anyhow::Result;
 use clap::Subcommand;
 
+use super::commits::CommitsArgs;
 use super::connections::ConnectionsArgs;
 use super::consume::ConsumeArgs;
 use super::end_to_end::EndToEndArgs;
@@ -33,6 +34,8 @@ pub enum BenchCommand {
     Topics(TopicsArgs),
     /// Measure transactions per second and commit latency, committing one transaction after the other.
     Transactions(TransactionsArgs),
+    /// Measure offset commits per second and their latency, committing one offset after the other.
+    Commits(CommitsArgs),
     /// Measure acknowledged records per second, while the members of a share group empty a topic.
     Queue(QueueArgs),
     /// Measure this machine's limit without a cluster, copying batches over loopback, into files and back.
@@ -51,6 +54,7 @@ impl BenchCommand {
             Self::Connections(args) => args.run(),
             Self::Topics(args) => args.run(),
             Self::Transactions(args) => args.run(),
+            Self::Commits(args) => args.run(),
             Self::Queue(args) => args.run(),
             Self::Machine(args) => args.run(),
         }

@@ -47,6 +47,8 @@ struct Measured {
     connections: u32,
     produce: Speed,
     consume: Speed,
+    /// Plain writers that sync, one for each replica.
+    disk: Speed,
 }
 
 #[derive(Debug, Serialize)]
@@ -72,6 +74,11 @@ impl MachineArgs {
             .with_context(|| format!("writing to {} failed", self.dir.display()))?;
         let consume = measure(bytes, partitions.iter().map(|files| files.consume(batch.len(), times)))
             .with_context(|| format!("reading from {} failed", self.dir.display()))?;
+        drop(partitions);
+        let files = Replicas::create(&self.dir, self.replication_factor)?;
+        let writers = files.write_synced(&batch, times * u64::from(self.connections));
+        let disk = measure(bytes, std::iter::once(Ok(writers)))
+            .with_context(|| format!("syncing to {} failed", self.dir.display()))?;
         let result = Measured {
             operation: "machine",
             bytes,
@@ -79,6 +86,7 @@ impl MachineArgs {
             connections: self.connections,
             produce,
             consume,
+            disk,
         };
         self.output.write(&result, render)
     }
@@ -105,7 +113,12 @@ fn cpu_seconds() -> f64 {
 }
 
 fn render(result: &Measured) -> String {
-    let rows = [("produce", &result.produce), ("consume", &result.consume)].map(|(name, speed)| {
+    let rows = [
+        ("produce", &result.produce),
+        ("consume", &result.consume),
+        ("disk", &result.disk),
+    ]
+    .map(|(name, speed)| {
         [
             name.to_owned(),
             format!("{:.3}", speed.seconds),

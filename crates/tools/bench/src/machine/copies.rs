@@ -4,6 +4,7 @@
 //! produce:  client → socket → leader → file
 //!                                    → socket → follower → file     (for each follower)
 //! consume:  the leader's file → socket → client
+//! disk:     a writer → file, with syncs                             (for each replica)
 //! ```
 //!
 //! Each party is a thread that owns its sockets. If it fails, they close, and the other threads end, too.
@@ -14,6 +15,9 @@ use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow};
+
+/// A plain writer syncs after so many bytes.
+const SYNC_BYTES: u64 = 4 << 20;
 
 /// The work of one thread.
 pub(super) type Party<'a> = Box<dyn FnOnce() -> io::Result<()> + Send + 'a>;
@@ -48,6 +52,26 @@ impl Replicas {
         parties.push(replica(leader, &self.leader, followers, batch.len(), times));
         parties.push(Box::new(move || (0..times).try_for_each(|_| client.write_all(batch))));
         Ok(parties)
+    }
+
+    /// One party for each file, which writes `batch` to it `times` times, and syncs as it goes.
+    pub(super) fn write_synced<'a>(&'a self, batch: &'a [u8], times: u64) -> Vec<Party<'a>> {
+        let per_sync = SYNC_BYTES.div_ceil(batch.len() as u64);
+        let writer = |mut file: &'a File| -> Party<'a> {
+            Box::new(move || {
+                for number in 1..=times {
+                    file.write_all(batch)?;
+                    if number.is_multiple_of(per_sync) || number == times {
+                        file.sync_data()?;
+                    }
+                }
+                Ok(())
+            })
+        };
+        std::iter::once(&self.leader)
+            .chain(&self.followers)
+            .map(writer)
+            .collect()
     }
 
     /// The parties that read `times` batches from the leader's file.

@@ -21,10 +21,10 @@ use wire::protocol::StrBytes;
 
 use super::batches::templates;
 use super::producer::{Load, Producer};
-use super::retry::GIVE_UP_AFTER;
 use crate::enough::EndConditions;
 use crate::latencies::{Latencies, Percentiles};
 use crate::produce::PARTITIONS;
+use crate::retry::GIVE_UP_AFTER;
 use crate::target::{Session, Subject, Target};
 use crate::throughput::Throughput;
 

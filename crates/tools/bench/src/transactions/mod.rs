@@ -4,11 +4,10 @@
 //! latency of every transaction. One thread drives all producers through Klamm's own Kafka client.
 //!
 //! * `command`: the options, the measurement and its result.
-//! * `producer`: the requests of a transaction. `batches`: its records. `retry`: the backoffs of Kafka's Java client.
+//! * `producer`: the requests of a transaction. `batches`: its records.
 
 mod batches;
 mod command;
 mod producer;
-mod retry;
 
 pub(crate) use command::TransactionsArgs;

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use admin::connection::{CLIENT_ID, host_port};
 use anyhow::{Context as _, Result};
 use client::{Client, Connector};
 use futures::future::try_join_all;
@@ -12,21 +11,17 @@ use wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
 use wire::messages::{
-    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, FindCoordinatorRequest, GroupId,
-    InitProducerIdRequest, ProduceRequest, TopicName, TransactionalId, TxnOffsetCommitRequest,
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, GroupId, InitProducerIdRequest, ProduceRequest,
+    TopicName, TransactionalId, TxnOffsetCommitRequest,
 };
 use wire::protocol::StrBytes;
 
 use super::batches::Template;
-use super::retry::{GIVE_UP_AFTER, call, first_error};
+use crate::coordinator::{GROUP, TRANSACTION, connect, connect_to_coordinator};
+use crate::retry::{GIVE_UP_AFTER, call, first_error};
 
 /// The Java client's default of `transaction.timeout.ms`.
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
-/// The key types of FindCoordinator.
-const GROUP: i8 = 0;
-const TRANSACTION: i8 = 1;
-/// The last version of FindCoordinator with a single key.
-const FIND_COORDINATOR_VERSION: i16 = 3;
 /// The last version of AddPartitionsToTxn for clients.
 const ADD_PARTITIONS_VERSION: i16 = 3;
 /// The first version of each request that uses the transaction protocol of KIP-890.
@@ -49,10 +44,6 @@ pub(super) struct Load {
 }
 
 impl Load {
-    async fn connect(&self, address: &str) -> Result<Client> {
-        Ok(Client::connect_with(&self.connector, address, CLIENT_ID, GIVE_UP_AFTER).await?)
-    }
-
     /// The highest version of a request that the selected transaction protocol allows. `v2_from` is the request's first
     /// KIP-890 version.
     fn newest(&self, v2_from: i16) -> i16 {
@@ -84,14 +75,14 @@ impl<'a> Producer<'a> {
         let mut leaders = BTreeMap::new();
         for address in &load.leaders {
             if !leaders.contains_key(address.as_str()) {
-                leaders.insert(address.as_str(), load.connect(address).await?);
+                leaders.insert(address.as_str(), connect(&load.connector, address).await?);
             }
         }
         let any = leaders.values_mut().next().context("the topic has no partitions")?;
         let id = TransactionalId(StrBytes::from_string(format!("{}-{number}", load.name)));
-        let mut coordinator = connect_to_coordinator(load, any, TRANSACTION, &id.0).await?;
+        let mut coordinator = connect_to_coordinator(&load.connector, any, TRANSACTION, &id.0).await?;
         let group_coordinator = if load.with_offsets {
-            Some(connect_to_coordinator(load, any, GROUP, &load.name).await?)
+            Some(connect_to_coordinator(&load.connector, any, GROUP, &load.name).await?)
         } else {
             None
         };
@@ -253,19 +244,4 @@ impl<'a> Producer<'a> {
         }
         Ok(())
     }
-}
-
-async fn connect_to_coordinator(load: &Load, broker: &mut Client, key_type: i8, key: &StrBytes) -> Result<Client> {
-    let request = FindCoordinatorRequest::default()
-        .with_key_type(key_type)
-        .with_key(key.clone());
-    let found = call(
-        broker,
-        "FindCoordinator",
-        &request,
-        FIND_COORDINATOR_VERSION,
-        |response| response.error_code,
-    )
-    .await?;
-    load.connect(&host_port(&found.host, found.port)).await
 }

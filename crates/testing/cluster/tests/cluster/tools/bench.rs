@@ -138,6 +138,20 @@ fn prepared_and_discarded_batches_have_the_records_that_a_consumer_reads() {
 }
 
 #[test]
+fn the_counted_commits_are_those_that_the_groups_have_stored() {
+    let cluster = Cluster::start(1).unwrap();
+    cluster.create_topic(&TopicSpec::new("mine", 1, 1)).unwrap();
+    let result = bench(&cluster, &["commits", "--topic", "mine", "--duration", "300ms"]);
+    let group = &cluster.klamm_json(&["group", "describe"]).unwrap()[0];
+    // The first commit isn't measured.
+    assert_eq!(
+        number(&group["partitions"][0]["committed"]),
+        number(&result["commits"]) + 1.0,
+        "{group}"
+    );
+}
+
+#[test]
 fn the_machine_is_measured_without_a_cluster() {
     let output = Command::new(klamm_binary().unwrap())
         .args(["bench", "machine", "--bytes", "2MB", "--output", "json", "--dir"])
@@ -150,7 +164,7 @@ fn the_machine_is_measured_without_a_cluster() {
         (2 << 20..3 << 20).contains(&result["bytes"].as_u64().unwrap()),
         "{result}"
     );
-    for speed in [&result["produce"], &result["consume"]] {
+    for speed in [&result["produce"], &result["consume"], &result["disk"]] {
         let bytes = number(&speed["mbPerSecond"]) * number(&speed["seconds"]) * 1e6;
         assert!((bytes - number(&result["bytes"])).abs() < 1.0, "{result}");
     }
