@@ -1,7 +1,7 @@
 //! Finds out whether a command's options and variables name two clusters.
 //!
-//! `-b` settles the address. So does an option against a variable, and `KLAMM_BOOTSTRAP` against the file in
-//! `KLAMM_COMMAND_CONFIG`, which then only has the login. In every other pair the user may have meant the loser.
+//! An option settles the address against a variable, and `-b` against everything. In every other pair the user may have meant the loser.
+//! But a variable's login never goes to another address than its own, whatever has named that address.
 
 use std::env::var_os;
 use std::time::Duration;
@@ -90,10 +90,17 @@ impl ClusterChoice {
     /// Names two sources with different addresses, the winner first. With `asks`, the loser's cluster is asked whether
     /// the winner is one of its brokers, which blocks.
     pub fn two_clusters(&self, asks: bool) -> Option<String> {
-        let (name, address) = self.winner().filter(|_| self.option.is_none())?;
-        let file = self.file.as_ref().filter(|it| it.is_option);
-        let has_file_option = file.is_some_and(|it| it.get(SERVERS).is_some());
-        let profile = self.profile.as_ref().filter(|it| it.is_option || !has_file_option);
+        let (name, address) = self.winner()?;
+        let has_option = self.option.is_some();
+        let file = self
+            .file
+            .as_ref()
+            .filter(|it| if it.is_option { !has_option } else { it.has_login() });
+        let has_file_option = file.is_some_and(|it| it.is_option && it.get(SERVERS).is_some());
+        let profile = self.profile.as_ref().filter(|it| match (has_option, it.is_option) {
+            (true, is_option) => !is_option && self.file.is_none() && it.has_login(),
+            (false, is_option) => is_option || !has_file_option,
+        });
         let mut others = file.into_iter().chain(profile);
         let other = others.find(|it| it.differs(address) && !(asks && it.has_broker(address)))?;
         Some(format!(
@@ -101,11 +108,6 @@ impl ClusterChoice {
             other.name,
             other.get(SERVERS)?
         ))
-    }
-
-    /// Names the source of the settings for TLS and SASL, whichever address wins.
-    pub fn login_source(&self) -> Option<&str> {
-        self.file.as_ref().or(self.profile.as_ref()).map(|it| it.name.as_str())
     }
 
     /// Names a source whose schema registry may not be the one of the named cluster.
@@ -138,6 +140,11 @@ impl Source {
         self.properties.get(key).map(str::trim).filter(|text| !text.is_empty())
     }
 
+    fn has_login(&self) -> bool {
+        self.get("security.protocol")
+            .is_some_and(|protocol| protocol.to_ascii_uppercase().starts_with("SASL"))
+    }
+
     fn differs(&self, address: &str) -> bool {
         self.get(SERVERS).is_some_and(|own| !share_an_address(own, address))
     }
@@ -159,15 +166,19 @@ impl Source {
 mod tests {
     use super::*;
 
-    /// Each word is `SOURCE=ADDRESS`, with `@REGISTRY` if it has one. A source with a dash is an option.
+    /// Each word is `SOURCE=ADDRESS`, with `@REGISTRY` if it has one. A source with a dash is an option, and one with `!` has a login.
     fn choice(line: &str) -> ClusterChoice {
         let mut choice = ClusterChoice::default();
         for (name, value) in line.split(' ').map(|word| word.split_once('=').unwrap()) {
             let (address, registry) = value.split_once('@').unwrap_or((value, ""));
+            let protocol = if name.ends_with('!') { "SASL_SSL" } else { "PLAINTEXT" };
+            let name = name.trim_end_matches('!');
             let source = Source {
                 name: name.to_owned(),
                 is_option: name.starts_with('-'),
-                properties: config::Properties::parse(&format!("{SERVERS}={address}\n{URL}={registry}")),
+                properties: config::Properties::parse(&format!(
+                    "{SERVERS}={address}\n{URL}={registry}\nsecurity.protocol={protocol}"
+                )),
             };
             match name {
                 "-b" => choice.option = Some(address.to_owned()),
@@ -190,6 +201,13 @@ mod tests {
             ("-file=a -profile=b", true),
             ("-file=a profile=b", false),
             ("variable=a file=b", false),
+            ("variable=a file!=b", true),
+            ("variable=a file!=", false),
+            ("-b=a file!=b", true),
+            ("-b=a profile!=b", true),
+            ("-b=a profile=b", false),
+            ("-b=a -file!=b", false),
+            ("-b=a -profile!=b", false),
             ("-b=a -file=b -profile=c", false),
             ("file= -profile=b", false),
             ("variable=LocalHost -profile=b,127.0.0.1:9092", false),

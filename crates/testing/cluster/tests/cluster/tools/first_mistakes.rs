@@ -62,17 +62,18 @@ fn ends(command: Child, code: i32, text: &str) {
 }
 
 #[test]
-fn a_change_between_two_clusters_is_refused() {
+fn a_command_between_two_clusters_is_refused() {
     let [user, other] = [(); 2].map(|()| User::with(&[TopicSpec::new("t", 1, 1)]));
     user.hears(&format!("profile create b -b {}", other.cluster.bootstrap()), 0, "");
-    for change in ["topic delete t", "produce t x", "consume t -e -g g", "schema delete s"] {
-        user.hears(&format!("--profile b {change}"), 1, "but --profile b names");
+    for command in [
+        "topic describe t",
+        "topic delete t",
+        "produce t x",
+        "consume t -e -g g",
+        "schema delete s",
+    ] {
+        user.hears(&format!("--profile b {command}"), 1, "but --profile b names");
     }
-    user.hears(
-        "--profile b topic describe t",
-        0,
-        "using the first, with any login from --profile b",
-    );
     user.hears(
         &format!("--profile b topic delete t -b {}", other.cluster.bootstrap()),
         0,
