@@ -2,7 +2,7 @@
 //!
 //! Messages are matched by their names in the file, and fields by their numbers. Imported messages are compared where
 //! fields use them. The verdicts follow the recorded answers of Confluent's registry, and what those allow although it
-//! changes values is a warning.
+//! changes values is a warning. The exception is a name that takes the number of another, because readers would mix up their values.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -80,7 +80,7 @@ impl Comparison<'_> {
         }
     }
 
-    /// Warns where the same bytes get another meaning.
+    /// Finds where the same bytes get another meaning.
     fn meanings(&mut self) {
         let (reader, writer) = (self.reader.0, self.writer.0);
         if let Some((read, written)) = reader.messages().zip(writer.messages()).next()
@@ -105,11 +105,12 @@ impl Comparison<'_> {
                 {
                     self.path = member_of(written.name(), value.name());
                     let problem = differs("the number", &ours.number().to_string(), &value.number().to_string());
-                    self.warns(
-                        "ENUM_NUMBER_CHANGED",
-                        problem,
-                        "keep the number, which is what records hold",
-                    );
+                    let advice = "keep the number, which is what records hold";
+                    if read.get_value(value.number()).is_some() || written.get_value(ours.number()).is_some() {
+                        self.breaks("ENUM_NUMBER_REUSED", problem, advice);
+                    } else {
+                        self.warns("ENUM_NUMBER_CHANGED", problem, advice);
+                    }
                 }
             }
         }
@@ -117,6 +118,7 @@ impl Comparison<'_> {
 
     fn messages(&mut self, read: &Layout, written: &Layout) {
         let numbers = BTreeMap::from_iter(written.fields.iter().map(|field| (&field.name, field.number)));
+        let names = BTreeSet::from_iter(read.fields.iter().map(|field| &field.name));
         for field in &read.fields {
             self.enter(read, &field.name);
             let other = written.field(field.number);
@@ -127,7 +129,15 @@ impl Comparison<'_> {
                     "make new fields optional, and keep required ones",
                 );
             }
-            if let Some(number) = numbers.get(&field.name).filter(|number| **number != field.number) {
+            let has_moved = |other: &&Field| numbers.contains_key(&field.name) || names.contains(&other.name);
+            if let Some(other) = other.filter(|other| other.name != field.name).filter(has_moved) {
+                let problem = differs(&format!("the field {}", field.number), &field.name, &other.name);
+                self.breaks(
+                    "FIELD_NUMBER_REUSED",
+                    problem,
+                    "keep the numbers, which are what records hold",
+                );
+            } else if let Some(number) = numbers.get(&field.name).filter(|number| **number != field.number) {
                 let problem = differs("the number", &field.number.to_string(), &number.to_string());
                 self.warns(
                     "FIELD_NUMBER_CHANGED",

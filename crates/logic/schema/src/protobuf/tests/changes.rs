@@ -98,6 +98,20 @@ fn a_change_in_an_import_names_the_field_and_says_what_to_do() {
 #[test]
 fn another_first_message_or_number_of_a_value_is_a_warning() {
     let old = schema("message O {} enum E { X = 0; Y = 1; }");
-    let new = schema("message N {} message O {} enum E { X = 0; Z = 1; Y = 2; }");
+    let new = schema("message N {} message O {} enum E { X = 0; Y = 2; }");
     assert_eq!(findings(&*new, &*old), "?FIRST_MESSAGE_CHANGED, ?ENUM_NUMBER_CHANGED");
+}
+
+#[test]
+fn a_name_may_not_take_the_number_of_another() {
+    assert_changes(
+        "proto3",
+        "bool a = 2; bool b = 1; | bool a = 1; bool b = 2; | FIELD_NUMBER_REUSED O.b, FIELD_NUMBER_REUSED O.a
+         bool a = 2;             | bool a = 1; bool b = 2; | FIELD_NUMBER_REUSED O.a
+         bool c = 1; bool a = 2; | bool a = 1;             | FIELD_NUMBER_REUSED O.c, ?FIELD_NUMBER_CHANGED
+         bool renamed = 1;       | bool a = 1;             |",
+    );
+    let old = schema("message O {} enum E { X = 0; Y = 1; }");
+    let new = schema("message O {} enum E { X = 0; Z = 1; Y = 2; }");
+    assert_eq!(findings(&*new, &*old), "ENUM_NUMBER_REUSED E.Y");
 }
