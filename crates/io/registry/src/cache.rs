@@ -14,6 +14,8 @@ use types::TopicId;
 
 use crate::Answer;
 
+/// Among the topics of a reply, this stands for [`Permission::ReadAnyTopic`]. No topic has this name.
+pub(crate) const ANY_TOPIC: &str = "";
 /// Enough for 10,000 schemas of 3 kB. A full cache is cleared.
 const BYTES_MAX: usize = 32 << 20;
 /// What an entry or a name costs beside its text.
@@ -51,7 +53,10 @@ pub(crate) fn is_lookup_by_id(request: &RegistryRequest) -> bool {
 impl Cache {
     pub(crate) fn get(&self, topic: TopicId, target: &str, allows: &dyn Fn(Permission<'_>) -> bool) -> Option<Answer> {
         let entry = self.entries.get(target).filter(|_| self.topic == Some(topic))?;
-        let is_allowed = entry.topics.iter().all(|name| allows(Permission::Describe(name)));
+        let is_allowed = entry.topics.iter().all(|name| match name.as_str() {
+            ANY_TOPIC => allows(Permission::ReadAnyTopic),
+            name => allows(Permission::Describe(name)),
+        });
         is_allowed.then(|| entry.answer.clone())
     }
 

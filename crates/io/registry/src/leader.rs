@@ -128,11 +128,11 @@ fn decide(
     let (began, is_cached, described) = (Instant::now(), is_lookup_by_id(request), RefCell::new(Vec::new()));
     let allows = |permission: Permission<'_>| {
         let is_allowed = permits(permission);
-        if is_cached
-            && is_allowed
-            && let Permission::Describe(topic) = permission
-        {
-            described.borrow_mut().push(topic.to_owned());
+        match permission {
+            _ if !is_cached || !is_allowed => {}
+            Permission::Describe(topic) => described.borrow_mut().push(topic.to_owned()),
+            Permission::ReadAnyTopic => described.borrow_mut().push(crate::cache::ANY_TOPIC.to_owned()),
+            _ => {}
         }
         is_allowed
     };

@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 
-use access::{Acls, Action, Operation, Principal, Requester, Resource, StandardAuthorizer};
+use access::{Acls, Action, Operation, Principal, Requester, Resource, ResourceType, StandardAuthorizer};
 use config::security::AuthorizerConfig;
 use rpc::proto::RegistryUser;
 use subjects::Permission;
@@ -41,6 +41,16 @@ pub(crate) fn permissions(acls: &Acls, user: Option<&RegistryUser>) -> impl Fn(P
         };
         let (operation, resource) = match permission {
             Permission::Describe(topic) => (Operation::Describe, Resource::topic(topic)),
+            Permission::ReadAnyTopic => {
+                return host.is_some_and(|host| {
+                    authorizer.authorize_any(
+                        acls,
+                        Requester { principal, host },
+                        Operation::Read,
+                        ResourceType::Topic,
+                    )
+                });
+            }
             Permission::Write(topic) => (Operation::Write, Resource::topic(topic)),
             Permission::AlterConfigs(topic) => (Operation::AlterConfigs, Resource::topic(topic)),
             Permission::AlterClusterConfigs => (Operation::AlterConfigs, Resource::CLUSTER),

@@ -9,7 +9,7 @@ mod store;
 
 pub use api::answer::Decision;
 pub use api::clients::Client;
-pub use api::permissions::{Permission, may_read};
+pub use api::permissions::Permission;
 pub use api::request::{Context, ReadOnly, Request};
 pub use api::routes::decide;
 pub use api::unserved::Unserved;

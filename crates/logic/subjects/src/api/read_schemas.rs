@@ -81,7 +81,7 @@ impl Call<'_> {
         }
         let mut versions = self.state.versions.with(id.into()).peekable();
         versions.peek().ok_or(Refusal::UnknownId(id))?;
-        let readable = versions.find(|version| self.may_read(&version.subject));
+        let readable = versions.find(|version| self.may_read(&version.subject) || self.is_open_by_id(&version.subject));
         readable.ok_or_else(|| Refusal::Denied(format!("Describe on a topic that has the schema {id}")))
     }
 

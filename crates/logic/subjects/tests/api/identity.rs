@@ -102,7 +102,7 @@ fn a_whole_avro_schema_finds_the_version_with_references() {
         42201
     );
 
-    registry.context.allows = &|_| false;
+    registry.context.allows = &|permission| permission == subjects::Permission::Describe("a");
     assert_eq!(code(&registry.send("POST /subjects/a", &whole)), 40403);
     assert_eq!(code(&registry.ask("GET /schemas/ids/2?format=resolved")), 40301);
 }

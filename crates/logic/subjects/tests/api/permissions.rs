@@ -1,7 +1,7 @@
 //! What a user sees of the subjects of other topics.
 
 use serde_json::json;
-use subjects::Permission::{AlterClusterConfigs, AlterConfigs, Describe, Write};
+use subjects::Permission::{AlterClusterConfigs, AlterConfigs, Describe, ReadAnyTopic, Write};
 
 use crate::registry::*;
 
@@ -13,7 +13,7 @@ fn with_a_hidden_topic() -> Registry {
     registry.register("hidden-key", &referrer("Key", "Shared", "shared"));
     registry.register("own-value", &referrer("Own", "Hidden", "hidden-value"));
     registry.register("other-value", &record("Shared", "a", "int"));
-    registry.context.allows = &|permission| matches!(permission, Describe("own") | Write("own"));
+    registry.context.allows = &|permission| matches!(permission, Describe("own" | "shared") | Write("own"));
     registry
 }
 
@@ -110,4 +110,48 @@ fn a_reader_may_register_only_a_known_schema() {
         40301,
         "Write",
     );
+}
+
+fn with_record_names() -> Registry {
+    let mut registry = Registry::new();
+    registry.register("hr.Part", &record("Part", "a", "int"));
+    registry.register("hr.Whole", &referrer("Whole", "Part", "hr.Part"));
+    registry.register("layoffs-hr.Dismissal", &record("Dismissal", "severance", "int"));
+    registry.register("import", &record("Import", "a", "int"));
+    registry.register("orders-value", &referrer("Order", "Import", "import"));
+    registry
+}
+
+#[test]
+fn a_user_without_acls_reads_no_subject_of_any_name() {
+    let mut registry = with_record_names();
+    registry.context.allows = &|_| false;
+    assert_eq!(registry.ask("GET /subjects"), json!([]));
+    for id in 1..=5 {
+        assert_eq!(code(&registry.ask(&format!("GET /schemas/ids/{id}"))), 40301, "{id}");
+    }
+    assert_eq!(code(&registry.ask("GET /subjects/import/versions/1")), 40301);
+}
+
+#[test]
+fn a_subject_is_readable_through_its_topic_or_a_referrer() {
+    let mut registry = with_record_names();
+    registry.context.allows = &|permission| permission == Describe("layoffs");
+    assert_eq!(registry.ask("GET /subjects"), json!(["layoffs-hr.Dismissal"]));
+    registry.context.allows = &|permission| permission == Describe("orders");
+    assert_eq!(registry.ask("GET /subjects"), json!(["import", "orders-value"]));
+}
+
+#[test]
+fn a_consumer_finds_a_schema_that_is_named_after_its_record() {
+    let mut registry = with_record_names();
+    registry.context.allows = &|permission| matches!(permission, Describe("events") | ReadAnyTopic);
+    for (path, expected) in [
+        ("schemas/ids/2", 200),
+        ("subjects/hr.Part/versions/1", 200),
+        ("subjects/hr.Whole/versions", 40301),
+        ("schemas/ids/3", 40301),
+    ] {
+        assert_eq!(code(&registry.ask(&format!("GET /{path}"))), expected, "{path}");
+    }
 }
