@@ -73,7 +73,7 @@ impl ConsumerGroup {
             // The epoch starts at 1, so that the first member's join raises it to 2, as in Kafka 4.4.
             epoch: GroupEpoch {
                 epoch: 1,
-                metadata_hash: 0,
+                ..GroupEpoch::default()
             },
             target_epoch: TargetEpoch::default(),
             members: SharedMap::new(),

@@ -24,6 +24,8 @@ const TIMESTAMP_TAG: u32 = 0;
 const METADATA_HASH_TAG: u32 = 0;
 const CLASSIC_TAG: u32 = 0;
 const EPOCHS_TAG: u32 = 0;
+/// Klamm's own field in the epoch of a consumer or streams group. Kafka and earlier releases skip it.
+pub(in crate::group) const UNCHANGED_SINCE_TAG: u32 = 10_000;
 
 /// `ConsumerGroupMetadataValue`: the group's epoch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -32,6 +34,8 @@ pub struct GroupEpoch {
     pub epoch: i32,
     /// The hash of the subscribed topics' metadata. 0 if unknown.
     pub metadata_hash: i64,
+    /// When a check for expired offsets first found offsets that no member of this epoch needs.
+    pub unchanged_since: Option<TimestampMs>,
 }
 
 /// `ConsumerGroupTargetAssignmentMetadataValue`.
@@ -132,22 +136,25 @@ pub(super) fn value(bytes: &[u8]) -> Result<Reader<'_>, RecordError> {
     Reader::versioned(bytes, 0, 0).map(|(reader, _)| reader)
 }
 
-/// Decodes a value that holds an epoch and one tagged number. The number is 0 if its field is absent.
-fn decode_epoch(bytes: &[u8], number_tag: u32) -> Result<(i32, i64), RecordError> {
+/// Decodes a value that holds an epoch and tagged numbers. A number is 0 if its field is absent.
+fn decode_epoch<const N: usize>(bytes: &[u8], number_tags: [u32; N]) -> Result<(i32, [i64; N]), RecordError> {
     let mut reader = value(bytes)?;
     let epoch = reader.i32()?;
-    let mut number = 0;
+    let mut numbers = [0; N];
     reader.tags(|tag, field| {
-        if tag == number_tag {
-            number = field.i64().unwrap_or(0);
+        if let Some((_, number)) = number_tags.iter().zip(&mut numbers).find(|(known, _)| **known == tag) {
+            *number = field.i64().unwrap_or(0);
         }
     })?;
-    Ok((epoch, number))
+    Ok((epoch, numbers))
 }
 
-fn encode_epoch(epoch: i32, number_tag: u32, number: i64) -> Bytes {
-    let field = (number != 0).then(|| (number_tag, Bytes::copy_from_slice(&number.to_be_bytes())));
-    Writer::flexible(0).i32(epoch).tags(field.as_slice()).finish()
+fn encode_epoch(epoch: i32, numbers: &[(u32, i64)]) -> Bytes {
+    let present = numbers.iter().filter(|(_, number)| *number != 0);
+    let fields: Vec<_> = present
+        .map(|(tag, number)| (*tag, Bytes::copy_from_slice(&number.to_be_bytes())))
+        .collect();
+    Writer::flexible(0).i32(epoch).tags(&fields).finish()
 }
 
 impl GroupEpoch {
@@ -156,14 +163,22 @@ impl GroupEpoch {
     /// # Errors
     /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
-        let (epoch, metadata_hash) = decode_epoch(bytes, METADATA_HASH_TAG)?;
-        Ok(Self { epoch, metadata_hash })
+        let (epoch, [metadata_hash, since]) = decode_epoch(bytes, [METADATA_HASH_TAG, UNCHANGED_SINCE_TAG])?;
+        Ok(Self {
+            epoch,
+            metadata_hash,
+            unchanged_since: (since != 0).then_some(TimestampMs(since)),
+        })
     }
 
     /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        encode_epoch(self.epoch, METADATA_HASH_TAG, self.metadata_hash)
+        let since = self.unchanged_since.map_or(0, |since| since.0);
+        encode_epoch(
+            self.epoch,
+            &[(METADATA_HASH_TAG, self.metadata_hash), (UNCHANGED_SINCE_TAG, since)],
+        )
     }
 }
 
@@ -173,7 +188,7 @@ impl TargetEpoch {
     /// # Errors
     /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
-        let (epoch, made_at) = decode_epoch(bytes, TIMESTAMP_TAG)?;
+        let (epoch, [made_at]) = decode_epoch(bytes, [TIMESTAMP_TAG])?;
         let made_at = TimestampMs(made_at);
         Ok(Self { epoch, made_at })
     }
@@ -181,7 +196,7 @@ impl TargetEpoch {
     /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        encode_epoch(self.epoch, TIMESTAMP_TAG, self.made_at.0)
+        encode_epoch(self.epoch, &[(TIMESTAMP_TAG, self.made_at.0)])
     }
 }
 

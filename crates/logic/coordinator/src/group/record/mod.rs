@@ -21,6 +21,7 @@ mod offset_commit;
 mod saved_offset;
 mod share_group;
 
+pub(in crate::group) use consumer_group::UNCHANGED_SINCE_TAG;
 pub use consumer_group::{
     Assignment, ClassicMember, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, MemberSubscription,
     ResolvedPattern, TargetEpoch, decode_target, encode_target,

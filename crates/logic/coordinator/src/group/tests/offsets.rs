@@ -1,5 +1,6 @@
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName};
 
+use super::consumer_groups::{Group, heartbeat, joining};
 use super::shell::{Shell, join};
 use crate::*;
 
@@ -204,6 +205,25 @@ fn offsets_expire_once_the_group_is_empty_for_the_retention() {
     shell.pass(600_001);
     assert_eq!(shell.shard.next_deadline(), None);
     assert!(shell.loaded().same_durable_state(&shell.shard));
+}
+
+#[test]
+fn an_old_offset_of_a_consumer_group_stays_for_the_retention_after_its_last_member_and_a_failover() {
+    let mut group = Group::new(&[("t", 1)]);
+    let epoch = group.send(&joining("a", &["t"])).member_epoch;
+    group.shell.now = group.shell.now.plus_ms(-10 * DAY_MS);
+    commit_as(&mut group.shell, |request| {
+        (request.api_version, request.member_id, request.generation_id) = (9, "a".into(), epoch);
+    });
+    group.shell.now = group.shell.now.plus_ms(10 * DAY_MS);
+    group.send(&heartbeat("a", -1));
+    let shell = &mut group.shell;
+    shell.pass(4 * DAY_MS);
+    shell.fail_over(shell.log.len());
+    shell.pass(3 * DAY_MS - 1);
+    assert_eq!(fetch(shell, None).len(), 1);
+    shell.pass(3 * 600_000);
+    assert_eq!(shell.shard.entry_count(), 0);
 }
 
 #[test]

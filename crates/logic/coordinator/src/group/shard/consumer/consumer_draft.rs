@@ -94,6 +94,7 @@ impl<'a> Draft<'a> {
         self.set_epoch(GroupEpoch {
             epoch: self.group.epoch.epoch.wrapping_add(1),
             metadata_hash,
+            unchanged_since: None,
         });
     }
 

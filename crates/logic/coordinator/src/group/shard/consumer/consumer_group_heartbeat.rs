@@ -258,6 +258,7 @@ impl GroupShard {
                 draft.set_epoch(GroupEpoch {
                     epoch,
                     metadata_hash: hash,
+                    unchanged_since: None,
                 });
             }
         }

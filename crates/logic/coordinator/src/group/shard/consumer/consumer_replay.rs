@@ -18,8 +18,11 @@ impl GroupShard {
         match key {
             RecordKey::ConsumerGroup { group_id } => match value.map(GroupEpoch::decode).transpose()? {
                 Some(epoch) => {
+                    let is_new = epoch.unchanged_since.is_none();
                     self.consumer_group_mut(&group_id).epoch = epoch;
-                    self.note_new_epoch(&group_id);
+                    if is_new {
+                        self.note_new_epoch(&group_id);
+                    }
                 }
                 None if self.groups.consumer(&group_id).is_some() => self.remove_group(&group_id),
                 None => {}

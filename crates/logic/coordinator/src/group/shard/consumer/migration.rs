@@ -42,6 +42,7 @@ impl GroupShard {
             epoch: classic.generation,
             // A placeholder. The heartbeat that causes this conversion computes the real hash afterwards.
             metadata_hash: 0,
+            unchanged_since: None,
         });
         let mut taken = BTreeSet::new();
         for (member_id, member) in &classic.members {

@@ -3,9 +3,12 @@
 //! An offset with its own expiry timestamp expires at that time. For all other offsets, the retention period starts:
 //! - for a group that only stores offsets: at the commit;
 //! - for an empty classic group: when the group becomes empty;
-//! - for a stable classic group of consumers: at the commit, but only for topics that no member is subscribed to;
-//! - for a consumer or streams group: at the commit, but only for topics that no member is subscribed to;
+//! - for a stable classic group of consumers: when it became stable, and only for topics that no member is subscribed to;
+//! - for a consumer or streams group: at the first check in its epoch, and only for topics that no member is subscribed to;
 //! - for any other group: never, so its offsets don't expire.
+//!
+//! A later commit restarts the period. Kafka counts only from the commit in the last two cases. A quiet partition then loses its offset
+//! as soon as its consumer restarts.
 //!
 //! While an open transaction has an offset for a partition, neither that partition's committed offset nor the group
 //! expires (KAFKA-19163).
@@ -19,8 +22,9 @@ use types::{TimestampMs, TopicName};
 
 use crate::group::classic::GroupId;
 use crate::group::kinds::Group;
-use crate::group::record::{CommittedOffset, MirrorMark, RecordKey};
+use crate::group::record::{CommittedOffset, GroupEpoch, MirrorMark, RecordKey};
 use crate::group::shard::GroupShard;
+use crate::group::streams::{StreamsGroupEpoch, StreamsKey};
 use crate::{ClusterView, CoordinatorRecord, GroupState};
 
 /// Begins the ids of the groups in which `klamm group redrive` keeps its progress. Their offsets stay as long as their
@@ -64,6 +68,10 @@ impl GroupShard {
             let is_needed = |topic: &TopicName| {
                 is_redrive || group.needs_offsets_of(topic) || cluster.mirrored_topic(topic).is_some()
             };
+            let has_unneeded = || self.offsets.get(id).is_some_and(|topics| !topics.keys().all(is_needed));
+            if matches!(group, Group::Consumer(_) | Group::Streams(_)) && has_unneeded() {
+                records.extend(start_retention(group, now));
+            }
             let is_expired = |committed: &CommittedOffset| {
                 let since = retention_start(group, committed);
                 since.is_some_and(|since| self.is_expired(committed, since, self.wall.agreed(now)))
@@ -123,8 +131,34 @@ impl GroupShard {
     }
 }
 
+/// The record that starts the retention period of a consumer or streams group, unless its epoch has one.
+fn start_retention(group: &Group, now: TimestampMs) -> Option<CoordinatorRecord> {
+    let unchanged_since = Some(now);
+    let (key, value) = match group {
+        Group::Consumer(group) if group.epoch.unchanged_since.is_none() => (
+            RecordKey::encode_consumer_group(&group.id),
+            GroupEpoch {
+                unchanged_since,
+                ..group.epoch
+            }
+            .encode(),
+        ),
+        Group::Streams(group) if group.epoch.unchanged_since.is_none() => (
+            StreamsKey::encode_group(&group.id),
+            StreamsGroupEpoch {
+                unchanged_since,
+                ..group.epoch.clone()
+            }
+            .encode(),
+        ),
+        _ => return None,
+    };
+    Some(CoordinatorRecord::put(key, value))
+}
+
 /// When the retention period of a group's offset has begun. `None` if the offset doesn't expire.
 fn retention_start(group: &Group, committed: &CommittedOffset) -> Option<TimestampMs> {
+    let later = |since: TimestampMs| since.max(committed.commit_timestamp);
     match group {
         // The topic was stopped while a check was under way. The next check starts the period.
         _ if matches!(committed.mirror, Some(MirrorMark::Copied(_))) => None,
@@ -138,10 +172,10 @@ fn retention_start(group: &Group, committed: &CommittedOffset) -> Option<Timesta
             }
             let knows_topics =
                 group.state == GroupState::Stable && group.is_consumers() && group.subscribed_topics.is_some();
-            knows_topics.then_some(committed.commit_timestamp)
+            knows_topics.then(|| later(group.current_state_timestamp.unwrap_or_default()))
         }
-        Group::Classic(_) | Group::Consumer(_) | Group::Share(_) | Group::Streams(_) => {
-            Some(committed.commit_timestamp)
-        }
+        Group::Consumer(group) => group.epoch.unchanged_since.map(later),
+        Group::Streams(group) => group.epoch.unchanged_since.map(later),
+        Group::Classic(_) | Group::Share(_) => Some(committed.commit_timestamp),
     }
 }

@@ -76,6 +76,7 @@ impl<'a> Draft<'a> {
     pub(super) fn bump_epoch(&mut self, inputs: StreamsGroupEpoch) {
         let epoch = StreamsGroupEpoch {
             epoch: self.group.epoch.epoch.wrapping_add(1),
+            unchanged_since: None,
             ..inputs
         };
         self.put(StreamsKey::encode_group(&self.group.id), epoch.encode());

@@ -102,6 +102,7 @@ impl GroupShard {
             metadata_hash: configured.metadata_hash,
             validated_topology_epoch: configured.is_ready().then_some(topology.epoch),
             assignment_configs: request.settings.assignor.to_stored(),
+            unchanged_since: draft.group.epoch.unchanged_since,
         };
         if placed.needs_assignment || inputs != draft.group.epoch {
             draft.bump_epoch(inputs);

@@ -21,8 +21,11 @@ impl GroupShard {
         match key {
             StreamsKey::Group { group_id } => match value.map(StreamsGroupEpoch::decode).transpose()? {
                 Some(epoch) => {
+                    let is_new = epoch.unchanged_since.is_none();
                     self.streams_group_mut(&group_id).epoch = epoch;
-                    self.note_new_epoch(&group_id);
+                    if is_new {
+                        self.note_new_epoch(&group_id);
+                    }
                 }
                 None if self.groups.streams(&group_id).is_some() => self.remove_group(&group_id),
                 None => {}

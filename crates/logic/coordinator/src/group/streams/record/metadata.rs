@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use types::TimestampMs;
 
 use super::fields::{end, list, pair, put_list, put_pair, text, value};
 use crate::encoding::{RecordError, Writer};
+use crate::group::record::UNCHANGED_SINCE_TAG;
 
 const VALIDATED_EPOCH_TAG: u32 = 0;
 const CONFIGS_TAG: u32 = 1;
@@ -22,6 +24,8 @@ pub struct StreamsGroupEpoch {
     pub validated_topology_epoch: Option<i32>,
     /// The settings of the assignor.
     pub assignment_configs: BTreeMap<String, String>,
+    /// When a check for expired offsets first found offsets that no member of this epoch needs.
+    pub unchanged_since: Option<TimestampMs>,
 }
 
 /// The address at which an instance of the application answers interactive queries (`application.server`).
@@ -65,7 +69,9 @@ impl StreamsGroupEpoch {
         let mut reader = value(bytes)?;
         let (epoch, metadata_hash) = (reader.i32()?, reader.i64()?);
         let (mut validated, mut configs) = (Ok(-1), Ok(BTreeMap::new()));
+        let mut unchanged_since = None;
         reader.tags(|tag, field| match tag {
+            UNCHANGED_SINCE_TAG => unchanged_since = field.i64().ok().map(TimestampMs),
             VALIDATED_EPOCH_TAG => validated = field.i32(),
             CONFIGS_TAG => {
                 let count = field.nullable_count(1);
@@ -78,6 +84,7 @@ impl StreamsGroupEpoch {
             metadata_hash,
             validated_topology_epoch: Some(validated?).filter(|epoch| *epoch >= 0),
             assignment_configs: configs?,
+            unchanged_since,
         })
     }
 
@@ -87,7 +94,14 @@ impl StreamsGroupEpoch {
         let validated = self.validated_topology_epoch;
         let validated = validated.map(|epoch| (VALIDATED_EPOCH_TAG, Writer::structure().i32(epoch).finish()));
         let configs = put_list(Writer::structure(), &self.assignment_configs, put_pair).finish();
-        let tags: Vec<_> = validated.into_iter().chain([(CONFIGS_TAG, configs)]).collect();
+        let since = self
+            .unchanged_since
+            .map(|since| (UNCHANGED_SINCE_TAG, Writer::structure().i64(since.0).finish()));
+        let tags: Vec<_> = validated
+            .into_iter()
+            .chain([(CONFIGS_TAG, configs)])
+            .chain(since)
+            .collect();
         let writer = Writer::flexible(0).i32(self.epoch).i64(self.metadata_hash);
         writer.tags(&tags).finish()
     }

@@ -31,6 +31,7 @@ fn a_group_and_a_member_are_stored_as_in_kafka() {
         metadata_hash: -2,
         validated_topology_epoch: Some(1),
         assignment_configs: [("num.standby.replicas".into(), "1".into())].into(),
+        unchanged_since: None,
     };
     let hex = "000000000007fffffffffffffffe02000400000001011902156e756d2e7374616e6462792e7265706c69636173023100";
     check(&group, StreamsGroupEpoch::encode, StreamsGroupEpoch::decode, hex);
