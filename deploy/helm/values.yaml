@@ -254,7 +254,7 @@ schemaRegistry:
   enabled: ""
   port: 8081
 
-# The nodes serve the exporters' metrics themselves. Each `enabled` adds the service for them.
+# The nodes serve the exporters' metrics themselves. Each `enabled` adds the service for them, and lets secured nodes name topics and groups.
 metrics:
   jmx: {enabled: false}
   kafka: {enabled: false}

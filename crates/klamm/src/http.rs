@@ -83,6 +83,11 @@ impl NodeHealth {
         let _ = self.controller.set(controller);
     }
 
+    /// How many partitions a response lists by name.
+    fn most_named(&self) -> usize {
+        if shows_names(&self.config) { NAMED } else { 0 }
+    }
+
     /// Whether one of the node's roles still opens and recovers its logs.
     pub(crate) fn is_opening_logs(&self) -> bool {
         let roles = &self.config.roles;
@@ -192,6 +197,18 @@ impl NodeHealth {
     }
 }
 
+/// Whether responses may name topics, groups and clients. A secured node hides them on a port that nobody has asked for.
+fn shows_names(config: &ServerConfig) -> bool {
+    let mut protocols = config
+        .listeners
+        .broker
+        .iter()
+        .chain(&config.listeners.controller)
+        .map(|it| it.protocol);
+    let is_secured = config.security.authorizer.is_some() || protocols.any(|it| it.has_sasl() || it.has_tls());
+    !(is_secured && config.is_http_listener_implied)
+}
+
 /// The active controller's status, once the broker's ISRs are as new.
 async fn caught_up(broker: &BrokerContext) -> Result<QuorumStatusReply, String> {
     let status = broker.controllers.quorum_status(STATUS_WAIT).await;
@@ -201,9 +218,9 @@ async fn caught_up(broker: &BrokerContext) -> Result<QuorumStatusReply, String> 
 }
 
 /// Returns a message with the number of this broker's replicas that aren't in their ISR, and the names of the first
-/// `NAMED`. Replicas that a reassignment is still adding are skipped, so that one reassignment can't make all brokers
+/// `most_named`. Replicas that a reassignment is still adding are skipped, so that one reassignment can't make all brokers
 /// unready.
-fn out_of_sync(image: &MetadataImage, local: BrokerId) -> Option<String> {
+fn out_of_sync(image: &MetadataImage, local: BrokerId, most_named: usize) -> Option<String> {
     let mut lagging = image.partitions_of(local).filter_map(|id| {
         let topic = image.topic_by_id(id.topic_id)?;
         let partition = topic.partition(id.partition)?;
@@ -211,7 +228,7 @@ fn out_of_sync(image: &MetadataImage, local: BrokerId) -> Option<String> {
     });
     let named: Vec<String> = lagging
         .by_ref()
-        .take(NAMED)
+        .take(most_named)
         .map(|(topic, index)| format!("{topic}-{index}"))
         .collect();
     let count = named.len() + lagging.count();
@@ -267,7 +284,7 @@ async fn metrics(State(health): State<Arc<NodeHealth>>, uri: Uri, headers: Heade
     let accepted = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let format = MetricsFormat::preferred(&accepted.collect::<Vec<_>>().join(","));
     let options = match ScrapeOptions::parse(uri.query().unwrap_or_default()) {
-        Ok(options) => options,
+        Ok(options) => options.with_names(shows_names(&health.config)),
         Err(error) => return (StatusCode::BAD_REQUEST, error).into_response(),
     };
     let mut metrics = Arc::clone(&health.metrics).lock_owned().await;
@@ -304,7 +321,11 @@ async fn ready(State(health): State<Arc<NodeHealth>>, uri: Uri) -> impl IntoResp
             check.look("the ISRs", caught_up(broker).await);
             reasons.extend(check.unchecked().iter().map(ToString::to_string));
         }
-        reasons.extend(out_of_sync(&broker.shared.image.load(), broker.shared.local));
+        reasons.extend(out_of_sync(
+            &broker.shared.image.load(),
+            broker.shared.local,
+            health.most_named(),
+        ));
     }
     let failed: String = failed
         .iter()
@@ -331,7 +352,7 @@ async fn safe_to_stop(State(health): State<Arc<NodeHealth>>) -> impl IntoRespons
     }
     let mut check = Check::default();
     if let Some(risks) = check.look("the ISRs and the metadata quorum", health.risks().await) {
-        explain(&risks, &mut check);
+        explain(&risks, health.most_named(), &mut check);
     }
     match check.faults() {
         _ if check.is_yes() => (StatusCode::OK, format!("safe to stop\n{NOT_SEEN}\n")),
@@ -344,21 +365,58 @@ async fn safe_to_stop(State(health): State<Arc<NodeHealth>>) -> impl IntoRespons
 }
 
 /// Notes the reasons why the node must not stop.
-fn explain(risks: &StopRisks, check: &mut Check) {
+fn explain(risks: &StopRisks, most_named: usize, check: &mut Check) {
     if let Some(quorum) = risks.quorum {
         check.fail(format!(
             "the metadata quorum would lose its majority: {} caught-up voters would be left, {} are needed",
             quorum.left, quorum.needed
         ));
     }
-    for risk in risks.partitions.iter().take(NAMED) {
+    for risk in risks.partitions.iter().take(most_named) {
         check.fail(format!(
             "{} would have {} in-sync replicas, min.insync.replicas is {}",
             risk.name, risk.left, risk.min_isr
         ));
     }
-    let more = risks.partitions.len().saturating_sub(NAMED);
+    let more = risks.partitions.len().saturating_sub(most_named);
     if more > 0 {
-        check.fail(format!("and {more} more partitions"));
+        let which = if most_named > 0 { "more " } else { "" };
+        check.fail(format!("{more} {which}partitions would have too few in-sync replicas"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::{Settings, SettingsSource};
+
+    #[test]
+    fn the_images_default_port_of_a_secured_node_has_no_metric_with_names() {
+        let has_names = |extra: &[(&str, &str)]| {
+            let node = [
+                ("KLAMM_DEFAULT_HTTP_LISTENER", "127.0.0.1:9644"),
+                ("KAFKA_PROCESS_ROLES", "broker"),
+                ("KAFKA_NODE_ID", "1"),
+                ("KAFKA_CONTROLLER_QUORUM_VOTERS", "2@c:1"),
+                ("KAFKA_CONTROLLER_LISTENER_NAMES", "C"),
+                ("KAFKA_SUPER_USERS", "User:ANONYMOUS"),
+            ];
+            let variables = node
+                .iter()
+                .chain(extra)
+                .map(|&(name, value)| (name.to_owned(), value.to_owned()));
+            let config = Settings::read(&SettingsSource::default(), variables).config.unwrap();
+            let options = ScrapeOptions::default().with_names(shows_names(&config));
+            let mut metrics = NodeMetrics::new(login::LoginMetrics::default());
+            let text = metrics.scrape(&config, None, None, false, options).unwrap();
+            assert!(text.contains("underreplicatedpartitions"));
+            text.contains("kafka_consumergroup_lag")
+        };
+        let authorizer = (
+            "KAFKA_AUTHORIZER_CLASS_NAME",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        );
+        assert!(has_names(&[]) && !has_names(&[authorizer]));
+        assert!(has_names(&[authorizer, ("KLAMM_HTTP_LISTENER", "127.0.0.1:9644")]));
     }
 }

@@ -46,6 +46,7 @@ pub(crate) struct Settings {
     pub(crate) warnings: Vec<String>,
     /// The properties, each with the file line, environment variable or override that set it.
     pub(crate) gathered: GatheredProperties,
+    has_http_default: bool,
 }
 
 impl Settings {
@@ -55,6 +56,9 @@ impl Settings {
         let mut settings = Self::unread();
         let properties = settings.gather(source, variables.into_iter().collect());
         settings.config = properties.and_then(|properties| settings.check(&properties, source.strict));
+        if let Ok(config) = &mut settings.config {
+            config.is_http_listener_implied = settings.has_http_default;
+        }
         settings
     }
 
@@ -92,6 +96,7 @@ impl Settings {
             config: Err(anyhow!("not read")),
             warnings: Vec::new(),
             gathered: GatheredProperties::new(),
+            has_http_default: false,
         }
     }
 
@@ -131,6 +136,7 @@ impl Settings {
         {
             let place = format!("environment variable {HTTP_DEFAULT}");
             self.gathered.set(key.to_owned(), address.clone(), place);
+            self.has_http_default = true;
         }
     }
 
@@ -205,7 +211,9 @@ mod tests {
                 ..SettingsSource::default()
             };
             let settings = Settings::read(&source, [(HTTP_DEFAULT.to_owned(), "0.0.0.0:9644".to_owned())]);
-            assert_eq!(settings.config.unwrap().http_listener.map(|http| http.port), expected);
+            let config = settings.config.unwrap();
+            assert_eq!(config.is_http_listener_implied, line.is_empty());
+            assert_eq!(config.http_listener.map(|http| http.port), expected);
         }
     }
 

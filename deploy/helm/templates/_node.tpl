@@ -141,6 +141,8 @@ if [ "$type" = PEM ] && [ "${1:-}" != --check ]; then follow_pem "$key" "$certif
 {{- if has "OAUTHBEARER" $state.mechanisms }}
 export KAFKA_OPTS=-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={{ squote $values.sasl.oauthbearer.jwksEndpointUrl }}" ${KAFKA_OPTS:-}"
 {{- end }}
+# A secured node names topics and groups on this port only if the values ask for metrics.
+export KLAMM_DEFAULT_HTTP_LISTENER=:9644
 # The log directory is a folder in the volume, because the volume's root may contain lost+found.
 exec klamm server {{ if $isAssembled }}/shared{{ else }}/etc/klamm{{ end }}/server.properties \
   {{- with $rack }}
@@ -148,6 +150,8 @@ exec klamm server {{ if $isAssembled }}/shared{{ else }}/etc/klamm{{ end }}/serv
   {{- end }}
   --override "node.id=$(({{ int (index $values $group).minId }} + index))" \
   --override "advertised.listeners=${advertised#,}" \
-  --override log.dirs=/var/lib/kafka/data/data \
-  --override klamm.http.listener=:9644 "$@"
+  {{- if or $values.metrics.jmx.enabled $values.metrics.kafka.enabled $values.metrics.serviceMonitor.enabled }}
+  --override klamm.http.listener=:9644 \
+  {{- end }}
+  --override log.dirs=/var/lib/kafka/data/data "$@"
 {{- end -}}

@@ -51,7 +51,9 @@ impl NodeMetrics {
         self.logins.register(&mut registry);
         let snapshot = broker.map(|broker| {
             broker.metrics.register(&mut registry);
-            registry.register_collector(Box::new(Arc::clone(&broker.telemetry)));
+            if !options.hides_names {
+                registry.register_collector(Box::new(Arc::clone(&broker.telemetry)));
+            }
             Handle::current().block_on(self.scraper.snapshot(broker, options.wants(Origin::KafkaExporter)))
         });
         let now = Totals {

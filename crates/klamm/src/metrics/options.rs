@@ -25,6 +25,8 @@ pub(crate) struct ScrapeOptions {
     without: Vec<Origin>,
     /// Whether the series of each partition are wanted. Without the parameter, their number decides.
     partitions: Option<bool>,
+    /// Whether series that name topics, groups, mirrors, brokers or clients are left out. No parameter changes that.
+    pub(super) hides_names: bool,
 }
 
 impl ScrapeOptions {
@@ -47,6 +49,13 @@ impl ScrapeOptions {
             }
         }
         Ok(options)
+    }
+
+    pub(crate) fn with_names(self, shows_names: bool) -> Self {
+        Self {
+            hides_names: !shows_names,
+            ..self
+        }
     }
 
     pub(super) fn wants(&self, origin: Origin) -> bool {

@@ -32,6 +32,16 @@ const QUANTILES: [(&str, f64); 6] = [
 ];
 /// The maximum number of labels of a metric.
 const LABELS_MAX: usize = 3;
+/// The labels whose values tell nothing about the cluster's data or its users.
+const NAMELESS_LABELS: [&str; 7] = [
+    "directory",
+    "type",
+    "resource",
+    "listener",
+    "request",
+    "quantile",
+    "current_state",
+];
 
 /// The program that defined a metric's name: Klamm, the JMX exporter or kafka_exporter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,7 +142,8 @@ impl Collector for Scrape {
             rows.iter()
                 .filter(move |row| *origin == Origin::Klamm || row.3.is_wanted(self))
         });
-        for row @ Row(_, _, help, source) in rows {
+        let is_nameless = |row: &&Row| row.3.labels().iter().all(|label| NAMELESS_LABELS.contains(label));
+        for row @ Row(_, _, help, source) in rows.filter(|row| !self.options.hides_names || is_nameless(row)) {
             let (name, kind) = row.family(self.options.meters);
             let mut series = SeriesWriter {
                 is_counter: matches!(kind, MetricType::Counter),

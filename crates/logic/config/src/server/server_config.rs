@@ -183,6 +183,8 @@ pub struct ServerConfig {
     pub suspend_idle_threads: bool,
     /// The address for metrics and health checks.
     pub http_listener: Option<Endpoint>,
+    /// Whether that address is only the default of a container image.
+    pub is_http_listener_implied: bool,
     /// The limits of connections and requests.
     pub network: NetworkConfig,
     /// The memory limit.
@@ -300,6 +302,7 @@ impl ServerConfig {
             empty_log_dirs_enable: reader.boolean("klamm.empty.log.dirs.enable"),
             suspend_idle_threads: reader.boolean("klamm.suspend.idle.threads.enable"),
             http_listener: read_http_listener(reader),
+            is_http_listener_implied: false,
             network: read_network(reader),
             memory: MemoryConfig::read(reader),
             log: read_log(reader),
