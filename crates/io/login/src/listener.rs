@@ -248,6 +248,7 @@ impl SecuredListener {
             listener: Arc::clone(self),
             images: Arc::clone(images),
             mechanism: offer.mechanism(),
+            identity: proof.identity,
             user: proof.user,
             scram: proof.scram,
             token_id: proof.token_id,

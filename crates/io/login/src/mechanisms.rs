@@ -36,6 +36,8 @@ pub(crate) struct Proof {
     pub(crate) user: String,
     /// The mechanism of the SCRAM credential that the client was checked against, if any.
     pub(crate) scram: Option<ScramMechanism>,
+    /// The identity of that credential, if the metadata has it.
+    pub(crate) identity: Option<metadata::CredentialIdentity>,
     /// The id of the delegation token, if the client has logged in with one.
     pub(crate) token_id: Option<String>,
     /// Whether the user was checked against the configured users of a new cluster, because the node had no metadata.
@@ -82,6 +84,8 @@ impl SecuredListener {
             Check::Plain(passwords) => {
                 let (user, password) = plain::parse(&message)?;
                 attempt.user = Some(shortened(user));
+                // It is read before the check, so that a deletion meanwhile ends the session.
+                let before = passwords.get(user).is_none().then(|| images());
                 let scram = match passwords.get(user) {
                     Some(listed) if *listed == password => None,
                     Some(_) => return Err(SaslError::WrongPassword.into()),
@@ -94,6 +98,9 @@ impl SecuredListener {
                 Ok(Proof {
                     user: user.to_owned(),
                     scram,
+                    identity: before
+                        .zip(scram)
+                        .and_then(|(image, it)| image.scram_identity(user, it).cloned()),
                     ..Proof::default()
                 })
             }
@@ -125,6 +132,7 @@ impl SecuredListener {
             self.scram.of_token(&first.user, mechanism).await?
         } else {
             proof.user = first.user.clone();
+            proof.identity = image.scram_identity(&first.user, mechanism).cloned();
             proof.is_provisional = self.scram.is_provisional(&image, &first.user);
             self.scram.of_user(&image, &first.user, mechanism)?.clone()
         };

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use metadata::CredentialIdentity;
 use sasl::Mechanism;
 use sasl::scram::ScramMechanism;
 use tls::panics::contain;
@@ -30,6 +31,8 @@ pub struct Session {
     pub(crate) user: String,
     /// The mechanism of the SCRAM credential that the session depends on. A PLAIN login may have one, too.
     pub(crate) scram: Option<ScramMechanism>,
+    /// That credential at the login, if the metadata had it.
+    pub(crate) identity: Option<CredentialIdentity>,
     pub(crate) token_id: Option<String>,
     /// Whether the login happened before the node had metadata. Such a session ends when the metadata arrives, because
     /// the metadata may hold a different password for the user.
@@ -93,7 +96,10 @@ impl Session {
                 .delegation_token(id)
                 .is_none_or(|token| token.expiry_timestamp_ms <= self.listener.clock.now().0),
             None if self.is_provisional => image.cluster_id().is_some(),
-            None => self.listener.scram.of_user(&image, &self.user, mechanism).is_err(),
+            None => match self.identity.as_ref().zip(image.scram_identity(&self.user, mechanism)) {
+                Some((own, current)) => !own.is(current),
+                None => self.listener.scram.of_user(&image, &self.user, mechanism).is_err(),
+            },
         }
     }
 }

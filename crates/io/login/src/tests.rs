@@ -207,6 +207,8 @@ async fn a_session_survives_a_new_password_but_not_the_deletion_of_its_user() {
     assert_eq!(session.check(), Ok(()));
     node.delete("alice");
     assert!(session.check().is_err());
+    node.set_password("alice", "of another person");
+    assert!(session.check().is_err());
 }
 
 #[tokio::test]

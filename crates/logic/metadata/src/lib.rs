@@ -38,9 +38,9 @@ pub use broker_settings::setting_features;
 pub use damaged_copies::{DamagedCopies, PartitionDamage};
 pub use delta::ImageDelta;
 pub use image::{
-    BalancerMove, BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, EntityName, FormerMember,
-    IP, LeaderRecovery, MetadataImage, Mirroring, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage,
-    USER, security_protocol_code,
+    BalancerMove, BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, CredentialIdentity,
+    EntityName, FormerMember, IP, LeaderRecovery, MetadataImage, Mirroring, PartitionRegistration, QuotaEntity,
+    QuotaMap, QuotaValue, TopicImage, USER, security_protocol_code,
 };
 pub use inter_broker::inter_broker_feature;
 pub use log_fate::{LogFate, StoredLog, fate_of, fate_of_kept, was_copied};

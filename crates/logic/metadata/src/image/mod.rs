@@ -44,5 +44,6 @@ pub use partition::{LeaderRecovery, Mirroring, PartitionRegistration};
 pub(crate) use partition::{broker_ids, numbers};
 pub(crate) use quotas::quota_record;
 pub use quotas::{CLIENT_ID, EntityName, IP, QuotaEntity, QuotaMap, QuotaValue, USER};
+pub use security::CredentialIdentity;
 pub(crate) use snapshot::config_record;
 pub use topic::TopicImage;

@@ -19,9 +19,38 @@ use crate::record::ReplayError;
 pub(super) struct SecurityImage {
     acls: Acls,
     /// The SCRAM credentials by user name. A user without credentials has no entry.
-    users: OrdMap<String, Arc<BTreeMap<ScramMechanism, ScramCredential>>>,
+    users: OrdMap<String, Arc<BTreeMap<ScramMechanism, Stored>>>,
     tokens: OrdMap<String, Arc<DelegationToken>>,
 }
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Stored {
+    credential: ScramCredential,
+    identity: CredentialIdentity,
+}
+
+/// Tells a credential from an earlier one of the same name that was deleted. A new password keeps it.
+///
+/// It exists only in this process, and isn't part of the image's value. An image from a snapshot has new identities,
+/// because the snapshot may hide a deletion.
+#[derive(Debug, Clone, Default)]
+pub struct CredentialIdentity(Arc<()>);
+
+impl CredentialIdentity {
+    /// Whether the credential wasn't deleted between the two images that have these identities.
+    #[must_use]
+    pub fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl PartialEq for CredentialIdentity {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for CredentialIdentity {}
 
 impl MetadataImage {
     /// The ACLs.
@@ -33,7 +62,13 @@ impl MetadataImage {
     /// A user's credential for one mechanism.
     #[must_use]
     pub fn scram_credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
-        self.security.users.get(user)?.get(&mechanism)
+        Some(&self.security.users.get(user)?.get(&mechanism)?.credential)
+    }
+
+    /// The identity of that credential.
+    #[must_use]
+    pub fn scram_identity(&self, user: &str, mechanism: ScramMechanism) -> Option<&CredentialIdentity> {
+        Some(&self.security.users.get(user)?.get(&mechanism)?.identity)
     }
 
     /// The users with a SCRAM credential, ordered by name.
@@ -77,7 +112,12 @@ impl SecurityImage {
             server_key: record.server_key.to_vec(),
             iterations: record.iterations,
         };
-        Arc::make_mut(self.users.entry(record.name.clone()).or_default()).insert(mechanism, credential);
+        let credentials = Arc::make_mut(self.users.entry(record.name.clone()).or_default());
+        let identity = credentials
+            .remove(&mechanism)
+            .map(|old| old.identity)
+            .unwrap_or_default();
+        credentials.insert(mechanism, Stored { credential, identity });
         Ok(())
     }
 
@@ -107,7 +147,7 @@ impl SecurityImage {
         let users = self.users.iter().flat_map(|(name, credentials)| {
             credentials
                 .iter()
-                .map(|(mechanism, credential)| UserScramCredential::new(name, *mechanism, credential.clone()).into())
+                .map(|(mechanism, stored)| UserScramCredential::new(name, *mechanism, stored.credential.clone()).into())
         });
         let tokens = self.tokens.values().map(|token| token.as_ref().clone().into());
         acls.chain(users).chain(tokens)

@@ -1,7 +1,7 @@
 //! Sets and deletes SCRAM credentials (KIP-554). A request may have one change per user. Each change succeeds or fails
-//! independently.
+//! independently. The delegation tokens that a user owns or has requested end with its last credential.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use access::NAME_BYTES_MAX;
 use sasl::scram::{ITERATIONS, ScramMechanism};
@@ -11,8 +11,8 @@ use super::limits::{CHANGES_MAX, check_count};
 use crate::control::{ApiError, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{
-    AlterScramCredentialsRequest, AlterScramCredentialsResponse, MetadataRecord, RemoveUserScramCredential,
-    ScramUserResult, UserScramCredential,
+    AlterScramCredentialsRequest, AlterScramCredentialsResponse, MetadataRecord, RemoveDelegationToken,
+    RemoveUserScramCredential, ScramUserResult, UserScramCredential,
 };
 
 /// The maximum number of users with SCRAM credentials. Every node keeps all of them in memory.
@@ -62,11 +62,32 @@ pub(crate) fn alter_scram_credentials(
             error_message: error.map(|error| error.message.clone()).unwrap_or_default(),
         }
     });
+    let is_last = |change: &&RemoveUserScramCredential| {
+        let held = ScramMechanism::ALL
+            .iter()
+            .filter(|it| image.scram_credential(&change.name, **it).is_some());
+        by_user.get(&change.name).is_some_and(Result::is_ok) && held.count() == 1
+    };
+    let deleted: BTreeSet<&String> = request
+        .deletions
+        .iter()
+        .filter(is_last)
+        .map(|change| &change.name)
+        .collect();
+    let tokens = image
+        .delegation_tokens()
+        .filter(|token| deleted.contains(&token.owner) || deleted.contains(&token.requester));
+    let removals = tokens.map(|token| {
+        RemoveDelegationToken {
+            token_id: token.token_id.clone(),
+        }
+        .into()
+    });
     Ok(Decision {
         response: AlterScramCredentialsResponse {
             results: results.collect(),
         },
-        records: by_user.into_values().flatten().collect(),
+        records: by_user.into_values().flatten().chain(removals).collect(),
     })
 }
 

@@ -275,3 +275,21 @@ fn requests_records_and_the_image_hide_their_secrets() {
         );
     }
 }
+
+#[test]
+fn tokens_end_with_the_last_credential_of_their_owner_or_requester() {
+    for (name, mechanisms, left) in [
+        ("ann", &[1][..], 0),
+        ("root", &[1], 0),
+        ("ann", &[1, 2], 1),
+        ("bob", &[1], 1),
+    ] {
+        let mut cluster = Cluster::new(1);
+        for mechanism in mechanisms {
+            ask(&mut cluster, alter_users(&[], vec![user(name, *mechanism, 4_096)])).unwrap();
+        }
+        ask(&mut cluster, create_token("t", 1)).unwrap();
+        ask(&mut cluster, alter_users(&[name], Vec::new())).unwrap();
+        assert_eq!(cluster.image.delegation_tokens().count(), left, "{name} {mechanisms:?}");
+    }
+}
