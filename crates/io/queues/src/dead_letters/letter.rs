@@ -81,7 +81,7 @@ impl LetterForm {
                 size += size_of(&letter);
                 if size > room {
                     if letters.is_empty() {
-                        return self.build_large(offset, letter);
+                        return self.build_large(offset, letter, &source);
                     }
                     break;
                 }
@@ -94,9 +94,12 @@ impl LetterForm {
 
     /// Builds the batch of one letter that may not fit. It is tried whole, then compressed, then without key and value.
     /// The last resort has only the letter's own headers, and is written even above the topic's limit (LETTER-2).
-    fn build_large(&self, offset: Offset, letter: NewRecord) -> Result<Letters, BatchError> {
+    fn build_large(&self, offset: Offset, letter: NewRecord, source: &Source) -> Result<Letters, BatchError> {
         let plain = self.compression.unwrap_or(Compression::None);
-        let mut bare = self.bare(offset, Some(TOO_LARGE));
+        let mut bare = match source {
+            Source::Record(record) => self.naming(record, Some(TOO_LARGE)),
+            Source::Missing(_) | Source::Marker => self.bare(offset, Some(TOO_LARGE)),
+        };
         let own_headers = letter.headers.iter().filter(|header| !is_letter_header(header));
         let mut without_copy = bare.clone();
         without_copy.headers.extend(own_headers.cloned());
@@ -163,15 +166,31 @@ impl LetterForm {
     /// The letter with the record's own headers, and with its key and value if the group asks for them.
     fn whole(&self, record: &Record) -> NewRecord {
         if record.headers.iter().nth(HEADERS_MAX).is_some() {
-            return self.bare(record.offset, Some(TOO_LARGE));
+            return self.naming(record, Some(TOO_LARGE));
         }
-        let mut letter = self.bare(record.offset, None);
+        let has_copy = self.copies && (record.key.is_some() || record.value.is_some());
+        let mut letter = if has_copy {
+            self.bare(record.offset, None)
+        } else {
+            self.naming(record, None)
+        };
         // A record that was a letter itself gets new letter headers, so that each of them has one value.
         let own_headers = record.headers.iter().filter(|header| !is_letter_header(header));
         letter.headers.extend(own_headers);
         if self.copies {
             (letter.key, letter.value) = (record.key.clone(), record.value.clone());
         }
+        letter
+    }
+
+    /// The letter by which a redrive finds the record, and no other.
+    fn naming(&self, record: &Record, omitted: Option<&str>) -> NewRecord {
+        let bytes = record.key.iter().chain(&record.value).map(Bytes::len).sum();
+        let mut letter = self.bare(record.offset, omitted);
+        letter.headers.push(RecordHeader {
+            key: Bytes::from_static(header::RECORD.as_bytes()),
+            value: Some(header::fingerprint(record.timestamp.0, bytes).into()),
+        });
         letter
     }
 

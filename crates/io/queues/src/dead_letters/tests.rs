@@ -174,6 +174,7 @@ async fn a_letter_has_kafkas_headers_then_the_records_own_and_a_copy_on_request(
         "__dlq.errors.group=g",
         "__dlq.errors.delivery.count=2",
         "__dlq.errors.message=Offset rejected by client.",
+        "__dlq.errors.record=1/2",
         "trace=1",
     ];
     assert_eq!(headers(&letters[0]), expected);

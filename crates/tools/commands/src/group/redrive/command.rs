@@ -180,11 +180,12 @@ impl Run<'_> {
         while !unread.is_empty() {
             // A new leader may end the partition early. So only what was read counts as progress.
             let found = self.letters.first_from(place, unread.start).await?;
-            let Some((offset, content)) = found.filter(|(offset, _)| unread.contains(offset)) else {
+            let Some(found) = found.filter(|found| unread.contains(&found.offset)) else {
                 break;
             };
+            let offset = found.offset;
             unread.start = offset + 1;
-            let Some(mut letter) = Letter::parse(content, &self.args.name) else {
+            let Some(mut letter) = Letter::parse(found, &self.args.name) else {
                 self.result.foreign += 1;
                 continue;
             };
@@ -255,10 +256,15 @@ impl Run<'_> {
             self.extents.extend(self.sources.extents(std::slice::from_ref(source))?);
         }
         if self.extents.get(source).is_some_and(|held| held.contains(&offset))
-            && let Some((found, content)) = self.sources.first_from(source, offset).await?
-            && found == offset
+            && let Some(found) = self.sources.first_from(source, offset).await?
+            && found.offset == offset
         {
-            return Ok(Ok(content));
+            if !letter.is_about(&found) {
+                return Ok(Err(format!(
+                    "has no copy, and {name} now has another record at offset {offset}"
+                )));
+            }
+            return Ok(Ok(found.content));
         }
         Ok(Err(format!("has no copy, and {name} has no record at offset {offset}")))
     }

@@ -16,7 +16,7 @@ use terminal::clients::{Quiet, is_passing};
 use terminal::relay::CreateClient as _;
 use tokio::time::{Instant, timeout_at};
 
-use super::letter::Content;
+use super::letter::{Content, Found};
 use crate::consume::{assign, list_of, readable};
 
 /// A record up to this many offsets ahead is reached by reading on. A seek would drop what is already fetched.
@@ -79,8 +79,8 @@ impl Reader {
         self.consumer.group_metadata().context("the consumer has no group")
     }
 
-    /// The first record at or after `offset`, with its offset. `None` at the end of the partition.
-    pub(super) async fn first_from(&mut self, place: &TopicPartition, offset: i64) -> Result<Option<(i64, Content)>> {
+    /// The first record at or after `offset`. `None` at the end of the partition.
+    pub(super) async fn first_from(&mut self, place: &TopicPartition, offset: i64) -> Result<Option<Found>> {
         let is_near = |(at, next): (TopicPartition, i64)| at == *place && (0..=READ_ON).contains(&(offset - next));
         if !self.position.take().is_some_and(is_near) {
             // Fetch metadata first, because librdkafka pauses when a partition is assigned before its leader is known.
@@ -95,7 +95,11 @@ impl Reader {
                 Ok(record) if record.offset() < offset => {}
                 Ok(record) => {
                     self.position = Some((place.clone(), record.offset() + 1));
-                    return Ok(Some((record.offset(), Content::of(&record))));
+                    return Ok(Some(Found {
+                        offset: record.offset(),
+                        timestamp_ms: record.timestamp().to_millis().unwrap_or(-1),
+                        content: Content::of(&record),
+                    }));
                 }
                 Err(KafkaError::PartitionEOF(_)) => return Ok(None),
                 Err(error) if is_passing(&error) => {}
