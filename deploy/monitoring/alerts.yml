@@ -174,7 +174,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }}: a share group gives up records without dead letters"
-          action: "The node's log names the group. Create its dead-letter topic with errors.deadletterqueue.group.enable=true."
+          action: "The node's log names the group. Its dead-letter setting was removed while records waited. Set it again unless that was intended."
       - alert: KlammMirrorLag
         expr: max by (job, mirror) (klamm_mirror_lag_seconds) > 60
         for: 5m

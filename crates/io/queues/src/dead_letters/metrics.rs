@@ -31,7 +31,7 @@ impl LetterMetrics {
         );
         letters.register(
             "dropped",
-            "Records archived without a letter, because the group's dead-letter topic is missing or forbids letters",
+            "Records archived without a letter, because the group's dead-letter setting was removed while they waited",
             this.letters_dropped,
         );
     }

@@ -3,8 +3,8 @@
 //! The source partition's leader reads the records and builds the letters (`writer`, `letter`). The leader of the
 //! dead-letter partition appends them (`append`). After a failure or a change of leader, a letter may be written twice.
 //!
-//! - LETTER-1: a write ends only when its letters are committed, or when the group's settings lead to no topic that
-//!   accepts letters. The second case is logged and counted. An ordered group waits for as long as it names a topic.
+//! - LETTER-1: a write ends only when its letters are committed, or when the group names no dead-letter topic any more.
+//!   The second case is logged and counted.
 //! - LETTER-2: the size or the loss of a record never blocks its letter. The letter then names the record, and says what
 //!   it lacks.
 

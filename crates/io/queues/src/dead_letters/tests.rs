@@ -233,18 +233,20 @@ async fn a_letter_waits_until_its_topic_can_keep_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_topic_that_is_missing_or_forbids_letters_gets_none() {
+async fn letters_wait_for_a_topic_that_is_missing_or_forbids_them() {
     let queue = Queue::new().await;
     queue.produce(["a", "b"]).await;
     queue.set_topic(ACCEPTS, "false").await;
-    queue.reject(0, 1).await;
-    queue.set_topic(ACCEPTS, "true").await;
     queue.set(ConfigResourceType::Topic, SOURCE, ACCEPTS, "true").await;
-    for name in ["dlq.missing", SOURCE] {
+    let mut writing = Box::pin(queue.reject(0, 1));
+    for name in ["dlq.missing", SOURCE, LETTERS] {
         queue.set_group(TOPIC_NAME, name).await;
-        queue.reject(0, 1).await;
+        assert!(timeout(Duration::from_secs(30), &mut writing).await.is_err(), "{name}");
     }
-    assert_eq!(queue.metrics.letters_dropped.get(), 6);
-    assert_eq!(queue.metrics.letters_written.get(), 0);
-    assert!(queue.letters().await.is_empty());
+    queue.set_topic(ACCEPTS, "true").await;
+    writing.await;
+    assert_eq!(
+        (queue.letters().await.len(), queue.metrics.letters_dropped.get()),
+        (2, 0)
+    );
 }

@@ -59,9 +59,9 @@ pub(crate) enum DeadLetterCause {
     DeliveryLimit,
 }
 
-/// Why a group's settings lead to no topic. Its records may then be archived without letters (LETTER-1).
+/// Why an attempt has failed. All but the first are retried (LETTER-1).
 #[derive(Debug, Error)]
-enum NoTopic {
+enum Failure {
     #[error("the group no longer names a dead-letter topic")]
     SwitchedOff,
     #[error("{0} doesn't begin with errors.deadletterqueue.topic.name.prefix, or is no valid name for it")]
@@ -70,13 +70,6 @@ enum NoTopic {
     Missing(TopicName),
     #[error("{0} doesn't have errors.deadletterqueue.group.enable=true")]
     Closed(TopicName),
-}
-
-/// Why an attempt has failed. All but the first are retried.
-#[derive(Debug, Error)]
-enum Failure {
-    #[error(transparent)]
-    NoTopic(#[from] NoTopic),
     #[error("{0} can't be created: {1}")]
     Creation(TopicName, String),
     #[error("this broker no longer has the source partition")]
@@ -143,7 +136,7 @@ impl DeadLetters {
         }
     }
 
-    /// Returns when the records may be archived: their letters are committed, or the group has no usable topic
+    /// Returns when the records may be archived: their letters are committed, or the group names no topic any more
     /// (LETTER-1). It retries for ever, so drop the future when this broker stops leading the share-partition.
     pub(crate) async fn write(&self, mut dead: DeadRecords) {
         let mut waiting = Waiting(&self.metrics.letters_waiting, 0);
@@ -153,10 +146,7 @@ impl DeadLetters {
             waiting.set(dead.count());
             match self.write_batch(&dead).await {
                 Ok(next) => (dead.first_offset, pause, since) = (next, PAUSES.0, Instant::now()),
-                // With the order, the key's next record would hide the loss.
-                Err(Failure::NoTopic(reason))
-                    if matches!(reason, NoTopic::SwitchedOff) || !self.settings(&dead).is_ordered =>
-                {
+                Err(reason @ Failure::SwitchedOff) => {
                     self.metrics.letters_dropped.inc_by(dead.count().unsigned_abs());
                     self.warn(&dead, &reason.to_string(), "archiving records without dead letters");
                     return;
@@ -174,7 +164,7 @@ impl DeadLetters {
 
     /// Writes the letters of the first records. Returns the first offset that still needs one.
     async fn write_batch(&self, dead: &DeadRecords) -> Result<Offset, Failure> {
-        let settings = self.settings(dead).dead_letters.ok_or(NoTopic::SwitchedOff)?;
+        let settings = self.settings(dead).dead_letters.ok_or(Failure::SwitchedOff)?;
         let to = self.destination(&settings, dead.key.partition.partition).await?;
         let _turn = self.batches.acquire().await;
         let rules = self
@@ -218,7 +208,7 @@ impl DeadLetters {
     ) -> Result<TopicIdPartition, Failure> {
         let name = &settings.topic;
         if !settings.has_prefix || name.validate().is_err() || name.as_str().starts_with("__") {
-            return Err(NoTopic::Name(name.clone()).into());
+            return Err(Failure::Name(name.clone()));
         }
         let exists = || self.replicas.shared().image.load().topic(name.as_str()).is_some();
         if !exists() && settings.auto_create {
@@ -231,8 +221,8 @@ impl DeadLetters {
         let image = self.replicas.shared().image.load();
         match image.topic(name.as_str()) {
             None if settings.auto_create => Err(Failure::Append(name.clone(), ErrorCode::UnknownTopicOrPartition)),
-            None => Err(NoTopic::Missing(name.clone()).into()),
-            Some(_) if !image.accepts_dead_letters(name) => Err(NoTopic::Closed(name.clone()).into()),
+            None => Err(Failure::Missing(name.clone())),
+            Some(_) if !image.accepts_dead_letters(name) => Err(Failure::Closed(name.clone())),
             Some(topic) => Ok(TopicIdPartition {
                 topic_id: topic.id,
                 partition: PartitionIndex(source.0.checked_rem(topic.partition_count()).unwrap_or(0)),

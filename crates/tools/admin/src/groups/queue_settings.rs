@@ -61,8 +61,7 @@ impl QueueSettings {
         let prefix: String = value(&of_broker.unwrap_or_default(), DEAD_LETTER_PREFIX).unwrap_or_default();
         let fate = match self.ordered {
             Some(true) => "hold up their keys",
-            Some(false) => "are dropped",
-            None => "can't be written",
+            Some(false) | None => "can't be written",
         };
         if !topic.starts_with(&prefix) {
             return Some(format!(
