@@ -40,6 +40,7 @@ impl LocalAcls<'_> {
     #[must_use]
     pub fn changes(&self, source: &BTreeSet<Acl>) -> AclChanges {
         let (mut changes, present) = (AclChanges::default(), BTreeSet::from_iter(self.all.iter()));
+        let source = &self.narrowed(source, &mut changes.findings);
         for acl in source.iter().filter(|acl| !present.contains(acl) && self.follows(acl)) {
             if let Err(error) = acl.validate() {
                 changes.findings.push(blocking(

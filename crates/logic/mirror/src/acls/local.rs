@@ -57,11 +57,16 @@ impl<'a> LocalAcls<'a> {
 
     /// The mirror's topics that match the name of `acl`.
     pub(super) fn topics_of(&self, acl: &Acl) -> impl Iterator<Item = (&'a str, MirrorState)> {
+        self.covered_by(acl).filter_map(|(name, state)| Some((name, state?)))
+    }
+
+    /// All topics that match the name of `acl`.
+    pub(super) fn covered_by(&self, acl: &Acl) -> impl Iterator<Item = (&'a str, Option<MirrorState>)> {
         let first = prefix(acl).unwrap_or(&acl.resource_name);
         let from_first = self.topics.range::<str, _>((Bound::Included(first), Bound::Unbounded));
         from_first
             .take_while(move |(name, _)| covers(acl, name))
-            .filter_map(|(name, state)| Some((*name, (*state)?)))
+            .map(|(name, state)| (*name, *state))
     }
 }
 

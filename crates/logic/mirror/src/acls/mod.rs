@@ -4,6 +4,7 @@ mod changes;
 mod fences;
 mod leftovers;
 mod local;
+mod narrowing;
 mod overlaps;
 #[cfg(test)]
 mod tests;

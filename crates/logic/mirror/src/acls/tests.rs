@@ -40,6 +40,7 @@ struct Here<'a> {
     orders: MirrorState,
     exclude: &'a str,
     allows_without_acl: bool,
+    lacks_native: bool,
 }
 
 impl Here<'_> {
@@ -58,11 +59,13 @@ impl Here<'_> {
             own: all.iter().filter(|acl| !copied.contains(acl)).collect(),
             adopted: ["orders"].into(),
             topics: [
-                ("native", None),
+                ("__consumer_offsets", None),
                 ("orders", Some(self.orders)),
                 ("visits", Some(MirrorState::Mirroring)),
             ]
-            .into(),
+            .into_iter()
+            .chain((!self.lacks_native).then_some(("native", None)))
+            .collect(),
         })
     }
 
@@ -84,7 +87,7 @@ fn only_the_mirrors_own_acls_of_included_principals_change() {
         exclude: "User:eve",
         ..Here::default()
     };
-    let (allow, deny) = ("ALLOW * READ TOPIC *", "DENY bob READ TOPIC visits");
+    let (allow, deny) = ("ALLOW * READ TOPIC vis*", "DENY bob READ TOPIC visits");
     let changes = here.changes(&[
         allow,
         deny,
@@ -195,13 +198,14 @@ fn an_invalid_acl_is_reported() {
 fn an_allow_comes_with_its_deny_or_not_at_all() {
     let allow = "ALLOW bob READ TOPIC *";
     let here = Here {
+        lacks_native: true,
         orders: MirrorState::Stopped,
         ..Here::default()
     };
     for deny in [
         "DENY bob READ TOPIC orders",
         "DENY * ALL TOPIC ord*",
-        "DENY bob DESCRIBE TOPIC native",
+        "DENY bob DESCRIBE TOPIC orders",
     ] {
         assert_eq!(here.changes(&[allow, deny]).created, [acl(deny), acl(allow)]);
         // The DENY would refuse a client that runs here.
@@ -238,4 +242,40 @@ fn a_failback_names_the_acls_that_the_source_has_revoked() {
         assert_eq!(leftovers(own, MirrorState::Stopping), [Note]);
     }
     assert!(leftovers("ALLOW eve READ TOPIC native", MirrorState::Mirroring).is_empty());
+}
+
+#[test]
+fn a_wildcard_opens_only_mirrored_topics_while_this_cluster_has_its_own() {
+    let wildcard = &["ALLOW app READ TOPIC *"];
+    let narrowed = &["ALLOW app READ TOPIC orders", "ALLOW app READ TOPIC visits"];
+    let changed = |here: Here<'_>| {
+        let changes = here.changes(wildcard);
+        [changes.created, changes.removed]
+    };
+    let expected = |created: &[&str], removed: &[&str]| [created, removed].map(acls::<Vec<_>>);
+    let here = Here::default();
+    assert_eq!(changed(here), expected(narrowed, &[]));
+    assert_eq!(
+        changed(Here {
+            copied: wildcard,
+            ..here
+        }),
+        expected(narrowed, wildcard)
+    );
+    assert_eq!(
+        changed(Here {
+            copied: narrowed,
+            lacks_native: true,
+            ..here
+        }),
+        expected(wildcard, narrowed)
+    );
+    assert_eq!(
+        changed(Here {
+            copied: wildcard,
+            orders: MirrorState::Stopped,
+            ..here
+        }),
+        expected(&[], &[])
+    );
 }
