@@ -14,7 +14,7 @@ use crate::{Filter, Pattern};
 
 /// These keys delete records. They are always set on the topic, because each broker may have other defaults.
 const ALWAYS_SET: [&str; 3] = ["cleanup.policy", "retention.bytes", "retention.ms"];
-/// Keys with these beginnings describe the source's brokers, and are never copied.
+/// Keys with these beginnings describe the source's brokers, and aren't copied. A higher min ISR is, because a forced stop can't ask for it.
 const OF_THE_CLUSTER: [&str; 7] = [
     "follower.replication.",
     "klamm.schema.registry.",
@@ -92,7 +92,14 @@ pub fn config_changes(
             _ => defaults.topic_value(&key),
         };
         let here = own.get(&key).or(default.as_ref());
-        if is_one_of(&OF_THE_CLUSTER) || validate_topic_config(&key, &value).is_err() {
+        let needed = value.parse::<usize>().ok().map(|count| count.min(replicas));
+        let higher = needed.filter(|_| key == "min.insync.replicas" && needed > here.and_then(|it| it.parse().ok()));
+        if let Some(higher) = higher {
+            changes.set.push(MirrorSetting {
+                key,
+                value: higher.to_string(),
+            });
+        } else if is_one_of(&OF_THE_CLUSTER) || validate_topic_config(&key, &value).is_err() {
             match here {
                 Some(here) if *here != value && !key.contains("throttled") => {
                     changes
@@ -149,6 +156,10 @@ mod tests {
 
     /// The source's brokers have the `defaults`, and its topic has `own`.
     fn changes(defaults: &str, own: &str, here: &str) -> Result<ConfigChanges, &'static str> {
+        changes_with(1, defaults, own, here)
+    }
+
+    fn changes_with(replicas: usize, defaults: &str, own: &str, here: &str) -> Result<ConfigChanges, &'static str> {
         let entries = |text: &str| {
             Properties::parse_lines(text)
                 .into_iter()
@@ -160,7 +171,7 @@ mod tests {
         config_changes(
             source.collect(),
             &entries(here).collect(),
-            1,
+            replicas,
             &BrokerDefaults::new(Properties::new()),
             &Filter::default(),
         )
@@ -192,6 +203,14 @@ mod tests {
     fn an_unset_min_isr_counts_with_the_value_for_the_replicas() {
         let changes = changes(&format!("{KEPT}min.insync.replicas=1"), "", KEPT).unwrap();
         assert_eq!(changes, ConfigChanges::default());
+    }
+
+    #[test]
+    fn only_a_higher_min_isr_is_copied_and_at_most_the_replicas() {
+        for (replicas, source, expected) in [(3, 3, Some("3")), (3, 1, None), (2, 3, Some("2"))] {
+            let changes = changes_with(replicas, KEPT, &format!("min.insync.replicas={source}"), KEPT).unwrap();
+            assert_eq!(changes.set.first().map(|it| it.value.as_str()), expected);
+        }
     }
 
     #[test]
