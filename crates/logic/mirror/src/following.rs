@@ -433,6 +433,12 @@ impl Following {
         }
     }
 
+    /// A new leader doesn't know when the log was last complete. It counts from the `newest` record, or from the mirror's `start`.
+    pub fn inherit_lag(&mut self, start: TimestampMs, newest: Option<TimestampMs>) {
+        let plausible = newest.filter(|newest| (start..=self.since).contains(newest));
+        self.since = self.since.min(plausible.unwrap_or(start));
+    }
+
     /// The time since the log last had all that the source had.
     #[must_use]
     pub fn lag_ms(&self, log_end: Offset, now: TimestampMs) -> i64 {

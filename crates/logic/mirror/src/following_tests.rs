@@ -212,6 +212,20 @@ fn a_gap_is_taken_only_with_a_proof_however_short_the_lag() {
 }
 
 #[test]
+fn a_new_leader_of_a_silent_source_does_not_begin_without_lag() {
+    for (newest, lag_ms) in [
+        (Some(4_000), 5_000),
+        (None, 8_000),
+        (Some(500), 8_000),
+        (Some(99_000), 8_000),
+    ] {
+        let mut following = Following::new(TimestampMs(9_000));
+        following.inherit_lag(TimestampMs(1_000), newest.map(TimestampMs));
+        assert_eq!(following.lag_ms(Offset(20), TimestampMs(9_000)), lag_ms);
+    }
+}
+
+#[test]
 fn the_lag_grows_in_silence_and_stays_small_under_load() {
     let mut copying = Copying::new();
     assert_eq!(copying.following.lag_ms(Offset(20), copying.now.plus_ms(300)), 0);

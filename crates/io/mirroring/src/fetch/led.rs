@@ -49,6 +49,7 @@ impl Led {
         now: TimestampMs,
     ) -> Arc<Self> {
         let mut following = Following::new(now);
+        following.inherit_lag(TimestampMs(topic.started_ms), partition.newest_time());
         if topic.has_diverged(partition.id().partition) {
             following.on_problem(Problem::Diverged, now);
         }

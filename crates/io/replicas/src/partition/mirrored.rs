@@ -81,6 +81,12 @@ impl Partition {
         })
     }
 
+    /// About when the newest record was written.
+    #[must_use]
+    pub fn newest_time(&self) -> Option<types::TimestampMs> {
+        self.lock().log.newest_time()
+    }
+
     /// The header of the batch that has `offset`, or of the next one. `None` if it can't be read.
     pub async fn header_at(&self, offset: Offset, pool: &BlockingPool) -> Option<BatchHeader> {
         BatchHeader::parse(self.read_unbounded(offset, 0, pool).await?.slices.first()?).ok()

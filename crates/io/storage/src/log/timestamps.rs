@@ -62,6 +62,13 @@ struct FoundRecord {
 }
 
 impl Log {
+    /// About when the newest record was written, without reading any file.
+    #[must_use]
+    pub fn newest_time(&self) -> Option<TimestampMs> {
+        let active = self.segments.active().max_timestamp().map(|(timestamp, _)| timestamp);
+        active.or_else(|| Some(self.segments.closed().last()?.last_append))
+    }
+
     /// Prepares a search by timestamp, without reading any file.
     pub fn time_lookup(&self) -> TimeLookup {
         let active = self.segments.active();
