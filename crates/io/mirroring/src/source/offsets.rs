@@ -16,21 +16,6 @@ use super::{CALL_TIMEOUT, Source};
 /// An answer for each partition that was asked for.
 type Answers<T> = BTreeMap<TopicPartition, Result<T, Problem>>;
 
-/// The special timestamp for the first offset on the leader's disk, and the first version of ListOffsets with it (KIP-405).
-const EARLIEST_LOCAL: i64 = -4;
-const FIRST_VERSION_WITH_TIERS: i16 = 8;
-
-/// Where a partition's records lie on the source.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Extent {
-    /// The log start offset.
-    pub(crate) start: Offset,
-    /// The records below it are only in tiered storage.
-    pub(crate) local_start: Offset,
-    /// The high watermark.
-    pub(crate) end: Offset,
-}
-
 impl Source {
     /// The offset of each partition at `timestamp`.
     pub(crate) async fn list_offsets(
@@ -51,35 +36,6 @@ impl Source {
             });
         }
         join_all(calls).await.into_iter().flatten().collect()
-    }
-
-    /// A partition is missing unless its leader has answered all questions.
-    pub(crate) async fn extents(
-        &self,
-        leaders: &BTreeMap<TopicPartition, SourceLeader>,
-    ) -> BTreeMap<TopicPartition, Extent> {
-        let mut local_starts = Answers::new();
-        for address in by_leader(leaders).into_keys() {
-            let timestamp = match self.version_of::<ListOffsetsRequest>(address).await {
-                Ok(version) if version >= Some(FIRST_VERSION_WITH_TIERS) => EARLIEST_LOCAL,
-                Ok(_) => EARLIEST,
-                Err(_) => continue,
-            };
-            let mut led = leaders.clone();
-            led.retain(|_, leader| leader.address == address);
-            local_starts.append(&mut self.list_offsets(&led, timestamp).await);
-        }
-        let mut starts = self.list_offsets(leaders, EARLIEST).await;
-        let mut ends = self.list_offsets(leaders, LATEST).await;
-        let extents = local_starts.into_iter().filter_map(|(name, local_start)| {
-            let extent = Extent {
-                start: starts.remove(&name)?.ok()?,
-                local_start: local_start.ok()?,
-                end: ends.remove(&name)?.ok()?,
-            };
-            Some((name, extent))
-        });
-        extents.collect()
     }
 
     /// The offset from which on the leader has all markers. `None` from a source that doesn't tell it, such as Kafka.

@@ -3,11 +3,9 @@
 //! A missing offset is no proof: the source also leaves out hidden groups, and the offsets of a deleted topic. So the
 //! group's coordinator must confirm it, and the partition must follow the source. An offset that stays is reported.
 //!
-//! A source that has lost its disks confirms the absence, too, and its tiered partitions may still follow. So one of its
-//! disks must still have the last record that the group has read in some partition. That record is older than the commit,
-//! and a later one at its offset would be a divergence. Or the coordinator must have saved the offset for an undo, which it
-//! does only for a client's change. A loss of some disks may show only in other partitions, so none of the mirror's may
-//! have diverged.
+//! A source that has lost the logs of its offsets confirms the absence, too, and this cluster then has the last copy. So the
+//! coordinator must have saved the offset for an undo, which it does only for a client's change. Such a change may follow a
+//! loss of records, so none of the mirror's partitions may have diverged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +15,7 @@ use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, is_changed_he
 use coordinator::{HeldOffset, OffsetToCopy};
 use futures::future::join_all;
 use metadata::proto::{MirrorPartition, MirrorSeverity, SavedOffset};
-use mirror::{GroupGap, Problem, SourceLeader};
+use mirror::{GroupGap, Problem};
 use types::{ErrorCode, Offset, TopicIdPartition, TopicPartition};
 
 use super::groups::Logs;
@@ -34,14 +32,6 @@ pub(super) struct Surplus<'a> {
     /// Those of one group follow each other.
     offsets: Vec<HeldOffset>,
     gaps: BTreeMap<String, GroupGap>,
-}
-
-/// Where the source has the offsets that may still go.
-#[derive(Debug, Default)]
-struct Confirmed {
-    leaders: BTreeMap<TopicPartition, SourceLeader>,
-    /// The address of each group's coordinator.
-    coordinators: BTreeMap<String, String>,
 }
 
 impl<'a> Surplus<'a> {
@@ -93,8 +83,12 @@ impl<'a> Surplus<'a> {
             |held| GroupGap::Lagging(held.partition.clone()),
         );
         if !self.is_empty() {
-            let confirmed = self.confirm(source).await;
-            self.demand_old_record(source, confirmed).await;
+            let coordinators = self.confirm(source).await;
+            let saved = self.find_saved(source, coordinators).await;
+            self.keep_unless(
+                |held| saved.get(&held.group_id).is_some_and(|it| it.contains(&held.partition)),
+                |held| GroupGap::OnlyHere(held.partition.clone()),
+            );
         }
         if !self.is_empty() {
             self.rule_out_loss(mirror).await;
@@ -152,8 +146,8 @@ impl<'a> Surplus<'a> {
         }
     }
 
-    /// Keeps the offsets whose absence their coordinator doesn't confirm.
-    async fn confirm(&mut self, source: &Source) -> Confirmed {
+    /// Keeps the offsets whose absence their coordinator doesn't confirm. Returns the address of each group's coordinator.
+    async fn confirm(&mut self, source: &Source) -> BTreeMap<String, String> {
         let (mut groups, mut topics) = (BTreeMap::new(), BTreeSet::new());
         for held in &self.offsets {
             let kind = if held.is_share {
@@ -169,7 +163,7 @@ impl<'a> Surplus<'a> {
             Ok(proven) => proven,
             Err(refusal) => {
                 self.keep_unless(|_| false, |_| GroupGap::Refused(refusal.code));
-                return Confirmed::default();
+                return BTreeMap::new();
             }
         };
         let leader_if_removed = |held: &HeldOffset| {
@@ -178,48 +172,13 @@ impl<'a> Surplus<'a> {
             let leader = found
                 .metadata
                 .leader(name.topic.as_str(), &state.source_topic_id, name.partition);
-            Some((name.clone(), leader.ok()?))
+            leader.ok()
         };
         self.keep_unless(
             |held| leader_if_removed(held).is_some(),
             |held| GroupGap::OnlyHere(held.partition.clone()),
         );
-        Confirmed {
-            leaders: self.offsets.iter().filter_map(leader_if_removed).collect(),
-            coordinators: proven.into_iter().map(|(id, found)| (id, found.address)).collect(),
-        }
-    }
-
-    /// Keeps a group's offsets unless the record before one of them is on a disk of the source. An offset at the start of
-    /// its log has no such record. It may go with the others, or alone if the log's start is on a disk.
-    /// An offset that the source has saved for an undo needs no record.
-    async fn demand_old_record(&mut self, source: &Source, mut confirmed: Confirmed) {
-        let extents = source.extents(&confirmed.leaders).await;
-        let (mut proven, mut doubted, mut unanswered) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-        for held in &self.offsets {
-            let groups = match extents.get(&held.partition) {
-                None => &mut unanswered,
-                Some(extent) if held.offset <= extent.start && extent.local_start <= extent.start => continue,
-                Some(extent) if extent.local_start < held.offset && held.offset <= extent.end => &mut proven,
-                Some(_) => &mut doubted,
-            };
-            groups.insert(Arc::clone(&held.group_id));
-        }
-        // The offset that proves the removal must not go before the others.
-        self.keep_unless(
-            |held| !unanswered.contains(&held.group_id),
-            |held| GroupGap::Lagging(held.partition.clone()),
-        );
-        doubted.retain(|id| !proven.contains(id));
-        confirmed.coordinators.retain(|id, _| doubted.contains(id.as_str()));
-        let saved = self.find_saved(source, confirmed.coordinators).await;
-        self.keep_unless(
-            |held| {
-                let partitions = saved.get(&held.group_id);
-                !doubted.contains(&held.group_id) || partitions.is_some_and(|it| it.contains(&held.partition))
-            },
-            |held| GroupGap::OnlyHere(held.partition.clone()),
-        );
+        proven.into_iter().map(|(id, found)| (id, found.address)).collect()
     }
 
     /// The partitions in which a client has changed each group's offset on the source, after it had reached the copy.

@@ -84,7 +84,6 @@ fn a_standby_keeps_the_offsets_of_a_blank_source_whose_records_are_all_tiered() 
     old.0.restart(broker).unwrap();
     old.0.wait_for_brokers(1, 60).unwrap();
     old.run("cluster elect --all --type unclean");
-    // A record from after the loss proves nothing about the older offset. It does about a newer one.
     old.write(ORDERS, "c");
     old.commit("deleted", ORDERS, 3);
     assert!(!has_offset(&old, "billing"));
