@@ -5,10 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use storage::Log;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until};
 use types::TopicIdPartition;
@@ -19,6 +21,8 @@ use crate::sync_queue::SyncRequest;
 
 /// At most this many of the pool's threads run syncs that no acknowledgement waits for.
 const BACKGROUND_SYNCS: usize = 4;
+/// Only a log's first sync in each such period does all the work that shortens its recovery after a crash.
+const THOROUGH_PERIOD: Duration = Duration::from_secs(5);
 
 /// Starts a committer for each data directory.
 pub(super) fn start(replicas: &Arc<ReplicaManager>) {
@@ -35,6 +39,8 @@ pub(super) fn start(replicas: &Arc<ReplicaManager>) {
             next_commit_since: None,
             syncs: BTreeMap::new(),
             sync_times: BTreeSet::new(),
+            period_start: Instant::now(),
+            synced_in_period: BTreeSet::new(),
         };
         tokio::spawn(committer.run());
     }
@@ -58,6 +64,8 @@ struct Committer {
     /// For each log whose sync runs: the request that needs another one.
     syncs: BTreeMap<TopicIdPartition, Option<SyncRequest>>,
     sync_times: BTreeSet<(Instant, TopicIdPartition)>,
+    period_start: Instant,
+    synced_in_period: BTreeSet<TopicIdPartition>,
 }
 
 impl Committer {
@@ -142,6 +150,15 @@ impl Committer {
         }
         self.syncs.insert(request.id, None);
         self.sync_times.insert((request.since, request.id));
+        if self.period_start.elapsed() >= THOROUGH_PERIOD {
+            (self.period_start, self.synced_in_period) = (Instant::now(), BTreeSet::new());
+        }
+        let is_first = self.synced_in_period.insert(request.id);
+        let plan = if is_first {
+            Log::flush_task
+        } else {
+            Log::frequent_flush_task
+        };
         let (replicas, background, directory) =
             (Arc::clone(&self.replicas), Arc::clone(&self.background), self.directory);
         self.running.push(Box::pin(async move {
@@ -151,7 +168,10 @@ impl Committer {
             };
             if let Some(partition) = replicas.partition(request.id).filter(|_| request.tail.is_bypassing()) {
                 // A failed sync takes the directory offline. If the disk is full, the periodic sync retries.
-                replicas.pool_of(directory).run(move || drop(partition.flush())).await;
+                replicas
+                    .pool_of(directory)
+                    .run(move || drop(partition.flush_with(plan)))
+                    .await;
             }
             Ended::Sync(request)
         }));

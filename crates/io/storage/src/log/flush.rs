@@ -208,17 +208,25 @@ impl Log {
     /// an earlier write or sync failed.
     #[must_use]
     pub fn flush_task(&self) -> Option<FlushTask> {
-        self.plan_flush(self.producers.is_snapshot_due())
+        self.plan_flush(self.producers.is_snapshot_due(), self.are_checksums_due())
+    }
+
+    /// Like [`Log::flush_task`], for a log that is synced many times a second. It renews the checksums only together with a
+    /// producer snapshot, because they would otherwise cost as many syncs as the records.
+    #[must_use]
+    pub fn frequent_flush_task(&self) -> Option<FlushTask> {
+        let with_snapshot = self.producers.is_snapshot_due();
+        self.plan_flush(with_snapshot, with_snapshot && self.are_checksums_due())
     }
 
     /// Like [`Log::flush_task`], but writes a producer snapshot sooner, even if all records are synced. So a start after a
     /// crash replays little of an idle log.
     #[must_use]
     pub fn periodic_flush_task(&self) -> Option<FlushTask> {
-        self.plan_flush(self.wants_snapshot())
+        self.plan_flush(self.wants_snapshot(), self.are_checksums_due())
     }
 
-    fn plan_flush(&self, with_snapshot: bool) -> Option<FlushTask> {
+    fn plan_flush(&self, with_snapshot: bool, with_checksums: bool) -> Option<FlushTask> {
         let durability = &self.durability;
         let names_version = durability.names_version();
         let sync_names = !durability.are_names_synced(names_version);
@@ -253,8 +261,7 @@ impl Log {
         let unsynced = active.aborted.get(synced..).filter(|entries| !entries.is_empty());
         let aborted =
             unsynced.map(|entries| (self.files.path(active.base_offset, TXN_INDEX), synced, entries.to_vec()));
-        let is_due = self.are_checksums_due();
-        let checksums = is_due.then(|| active.checksums()).flatten().map(|checksums| {
+        let checksums = with_checksums.then(|| active.checksums()).flatten().map(|checksums| {
             let writes = [active.offset_index.pending_write(), active.time_index.pending_write()];
             Box::new((checksums, writes))
         });

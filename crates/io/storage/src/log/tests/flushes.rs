@@ -126,3 +126,20 @@ fn a_flush_after_a_restart_writes_the_epochs_only_if_the_file_lacks_one() {
         assert_eq!(log.flush_now().is_ok(), after_kill == 1);
     }
 }
+
+#[test]
+fn a_frequent_flush_leaves_the_indexes_to_a_thorough_one() {
+    let disk = MemoryFileSystem::new();
+    let mut log = open(&disk, &LogConfig::default(), unclean(Offset(0)));
+    let mut has_checksums_after = |plan: fn(&Log) -> Option<crate::FlushTask>| {
+        log.append(&[batch(log.log_end_offset().0, 1, 1, 3 << 20, 0)], NOW)
+            .unwrap();
+        let flushed = plan(&log).unwrap().run().unwrap();
+        log.on_flushed(flushed);
+        assert_eq!(log.durable_end(), log.log_end_offset());
+        let path = Path::new(DIRECTORY).join(crate::file_names::ACTIVE_CHECKSUMS);
+        disk.open(&path, crate::OpenMode::READ_WRITE).is_ok()
+    };
+    assert!(!has_checksums_after(Log::frequent_flush_task));
+    assert!(has_checksums_after(Log::flush_task));
+}
