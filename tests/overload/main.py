@@ -15,7 +15,7 @@ from time import monotonic
 from kafka import KafkaNodes
 from lab import STOP_SIGNALS, Aborted, Lab
 from nodes import Nodes
-from scenarios import comparisons, compose, cpu, disk, election, memory, network, page_cache
+from scenarios import comparisons, compose, cpu, disk, election, memory, network, page_cache, synced_writes
 
 ORDINARY: dict[str, Callable[[Lab], None]] = {
     "slow-disks": disk.slow_disks,
@@ -35,7 +35,12 @@ ORDINARY: dict[str, Callable[[Lab], None]] = {
     "link": network.full_link,
     "slow-follower": network.slow_follower,
 }
-ON_REQUEST: dict[str, Callable[[Lab], None]] = {"full-size": disk.full_size, "compose": compose.replay_and_kill}
+ON_REQUEST: dict[str, Callable[[Lab], None]] = {
+    "full-size": disk.full_size,
+    "compose": compose.replay_and_kill,
+    "cloud-volume": synced_writes.cloud_volume,
+    "slow-commits": synced_writes.slow_commits,
+}
 COMPARISONS: dict[str, Callable[[Lab, type[Nodes]], None]] = {"outrun": comparisons.outrun, "power-cut": comparisons.power_cut}
 SCENARIOS = ORDINARY | ON_REQUEST | COMPARISONS
 

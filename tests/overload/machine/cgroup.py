@@ -2,6 +2,7 @@
 
 import os
 from pathlib import Path
+from time import sleep
 
 from lab import Aborted, Lab
 
@@ -51,6 +52,10 @@ class Cgroup:
         script = 'echo $$ >"$1/cgroup.procs" && echo $$ >"$2/cgroup.procs" && shift 2 && exec "$@"'
         return ["sh", "-c", script, "sh", self._cpu, self._memory]
 
+    def wait_until_empty(self) -> None:
+        while (self._memory / "cgroup.procs").read_text():
+            sleep(0.05)
+
     def limit_cpu(self, cores: float | None) -> None:
         quota = None if cores is None else round(cores * PERIOD_US)
         if IS_V2:
@@ -58,16 +63,17 @@ class Cgroup:
         else:
             (self._cpu / "cpu.cfs_quota_us").write_text(str(quota or -1))
 
-    def limit_io(self, device: str, reads: int | None, writes: int | None) -> None:
-        """Sets the bytes a second of one block device."""
+    def limit_io(self, device: str, reads: int | None, writes: int | None, operations: int | None = None) -> None:
+        """Sets the bytes and the write operations a second of one block device."""
         if IS_V2:
-            (self._memory / "io.max").write_text(f"{device} rbps={reads or 'max'} wbps={writes or 'max'}")
+            (self._memory / "io.max").write_text(f"{device} rbps={reads or 'max'} wbps={writes or 'max'} wiops={operations or 'max'}")
             return
         # v1 charges the kernel's writeback to the root group. A rule there concerns no other device.
         if _own("blkio") != ROOT / "blkio":
             raise Aborted("with cgroup v1, a slow disk needs a shell in the root group of blkio")
         (ROOT / "blkio/blkio.throttle.read_bps_device").write_text(f"{device} {reads or 0}")
         (ROOT / "blkio/blkio.throttle.write_bps_device").write_text(f"{device} {writes or 0}")
+        (ROOT / "blkio/blkio.throttle.write_iops_device").write_text(f"{device} {operations or 0}")
 
     def was_out_of_memory(self) -> bool:
         return "oom_kill 0" not in (self._memory / ("memory.events" if IS_V2 else "memory.oom_control")).read_text().splitlines()

@@ -60,14 +60,14 @@ class Disk:
         self._lab.cleanup.callback(setting.write_text, setting.read_text())
         setting.write_text(str(value))
 
-    def _throttle(self, reads: int | None, writes: int | None) -> None:
-        self._cgroup.limit_io((self._throttled / "dev").read_text().strip(), reads, writes)
+    def _throttle(self, reads: int | None, writes: int | None, operations: int | None = None) -> None:
+        self._cgroup.limit_io((self._throttled / "dev").read_text().strip(), reads, writes, operations)
 
-    def limit(self, rate: int) -> None:
-        """Reads and writes each get so many bytes a second."""
+    def limit(self, rate: int, operations: int | None = None) -> None:
+        """Reads and writes each get so many bytes a second, and writes so many operations."""
         self._tune("max_sectors_kb", max(16, int(rate * QUEUED_SECONDS / QUEUED_REQUESTS) // 4096 * 4))
         self._lab.cleanup.callback(self.release)
-        self._throttle(rate, rate)
+        self._throttle(rate, rate, operations)
 
     def stall(self) -> None:
         # The cleanup releases the disk before it kills the node, because a process in a sync can't exit.

@@ -46,15 +46,15 @@ def outrun(lab: Lab, system: type[Nodes]) -> None:
 
 
 def power_cut(lab: Lab, system: type[Nodes]) -> None:
-    """All nodes lose power three times, while a topic with the defaults and one with flush.messages=1 each take 1 MB/s."""
+    """All nodes lose power three times, while a topic that never syncs and one with flush.messages=1 each take 1 MB/s."""
     nodes = system(lab, memory_bytes=MEMORY_BYTES)
     disks = nodes.add_disks().values()
     nodes.start()
     for number, seconds in enumerate((5,) if lab.short else SECONDS_FROM_WRITEBACK_TO_CUTS, 1):
-        nodes.create_topic(f"default-{number}", PARTITIONS)
+        nodes.create_topic(f"unsynced-{number}", PARTITIONS, f"flush.messages={2**63 - 1}")
         nodes.create_topic(f"synced-{number}", PARTITIONS, "flush.messages=1")
-        default, synced = Backfill(nodes, f"default-{number}", rate=MB), Backfill(nodes, f"synced-{number}", rate=MB)
-        lab.wait_for("the first records", default.acknowledged_bytes)
+        unsynced, synced = Backfill(nodes, f"unsynced-{number}", rate=MB), Backfill(nodes, f"synced-{number}", rate=MB)
+        lab.wait_for("the first records", unsynced.acknowledged_bytes)
         lab.wait_for("the first synced records", synced.acknowledged_bytes)
         nodes.run_for(1 if lab.short else WRITEBACK_SECONDS)
         for disk in disks:
@@ -67,15 +67,15 @@ def power_cut(lab: Lab, system: type[Nodes]) -> None:
             node.process.wait()
         for disk in disks:
             disk.cut_power()
-        default.abandon()
+        unsynced.abandon()
         synced.abandon()
         for disk in disks:
             disk.mount()
         began = monotonic()
         nodes.start()
-        _write_to_all(nodes, [default.topic, synced.topic])
+        _write_to_all(nodes, [unsynced.topic, synced.topic])
         lab.note(f"cut {number}, all partitions take writes {monotonic() - began:.1f} s after the start")
-        lab.note(f"cut {number}, lost with the defaults: the records of {_lost(default) * len(VALUE) / MB:.1f} s")
+        lab.note(f"cut {number}, lost without syncs: the records of {_lost(unsynced) * len(VALUE) / MB:.1f} s")
         lab.at_most(f"cut {number}, lost of {len(synced.acknowledged)} records with flush.messages=1", _lost(synced), 0)
 
 
