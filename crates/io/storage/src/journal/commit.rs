@@ -98,7 +98,8 @@ impl Journal {
                 None => writer.insert(self.open_file(place.file)?),
             };
             let mut end = place.position + bytes.len() as u64;
-            if end > open.length {
+            let grows = end > open.length;
+            if grows {
                 let file_bytes = self.limits.map_or(0, |limits| limits.file_bytes);
                 let grown = (end + end.min(GROWTH_BYTES_MAX)).min(file_bytes);
                 end = end.max(grown - grown % BLOCK_BYTES as u64);
@@ -106,7 +107,11 @@ impl Journal {
             }
             open.file.write_all_at(&bytes, place.position)?;
             open.length = open.length.max(end);
-            open.file.sync_data()
+            open.file.sync_data()?;
+            if grows {
+                forget_large_pages(&*open.file, place.position..end);
+            }
+            Ok(())
         });
         written.during("write", &path)
     }
@@ -115,8 +120,14 @@ impl Journal {
         let file = self.unguarded.open(&self.path_of(number), OpenMode::CREATE)?;
         self.unguarded.sync_dir(self.health.path())?;
         let length = file.len()?;
+        forget_large_pages(&*file, 0..length);
         Ok(OpenFile { number, file, length })
     }
+}
+
+/// Linux caches a large write in large pages, and each later commit into such a page takes a quarter longer. Nothing reads these bytes.
+fn forget_large_pages(file: &dyn File, range: std::ops::Range<u64>) {
+    let _ = file.drop_cached(range);
 }
 
 impl OpenFile {
