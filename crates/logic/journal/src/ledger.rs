@@ -260,23 +260,40 @@ impl Ledger {
         self.free.iter_mut().for_each(|free| free.removed_in_round = 0);
     }
 
+    /// Whether half of the files are in use, so that a checkpoint is due.
+    #[must_use]
+    pub fn is_crowded(&self) -> bool {
+        2 * self.live.len() >= self.limits.files
+    }
+
+    /// The logs that a crowded journal must sync to shrink to a quarter.
+    #[must_use]
+    pub fn crowding_logs(&self) -> BTreeSet<TopicIdPartition> {
+        let excess = if self.is_crowded() {
+            self.live.len() - self.limits.files / 4
+        } else {
+            0
+        };
+        self.live
+            .iter()
+            .take(excess)
+            .flat_map(|file| file.held.keys().copied())
+            .collect()
+    }
+
     /// Begins a round, and returns the logs that must be synced in it. No commit may run.
     pub fn begin_round(&mut self) -> BTreeSet<TopicIdPartition> {
         self.round += 1;
         if self.must_erase && self.round >= self.erases_from_round {
             self.erase_now();
         }
-        let excess = match self.live.len() {
-            count if 2 * count >= self.limits.files => count - self.limits.files / 4,
-            _ => 0,
-        };
-        let mut due = BTreeSet::new();
-        for (at, file) in self.live.iter_mut().enumerate() {
+        let mut due = self.crowding_logs();
+        for file in &mut self.live {
             let is_old = self.round >= file.round + ROUNDS_MAX;
             if is_old && file.position.is_some() {
                 file.give_up();
             }
-            if at < excess || is_old || file.fate != Fate::Reused {
+            if is_old || file.fate != Fate::Reused {
                 due.extend(file.held.keys());
             }
         }

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use types::TopicIdPartition;
 
 use super::ReplicaManager;
+use super::maintenance::relieve_journal;
 use crate::blocking::BlockingPool;
 use crate::sync_queue::SyncRequest;
 
@@ -23,6 +24,8 @@ use crate::sync_queue::SyncRequest;
 const BACKGROUND_SYNCS: usize = 4;
 /// Only a log's first sync in each such period does all the work that shortens its recovery after a crash.
 const THOROUGH_PERIOD: Duration = Duration::from_secs(5);
+/// The least pause between two checkpoints of a crowded journal. It stays crowded while one of its logs can't be synced.
+const RELIEF_PAUSE: Duration = Duration::from_millis(100);
 
 /// Starts a committer for each data directory.
 pub(super) fn start(replicas: &Arc<ReplicaManager>) {
@@ -39,6 +42,7 @@ pub(super) fn start(replicas: &Arc<ReplicaManager>) {
             next_commit_since: None,
             syncs: BTreeMap::new(),
             sync_times: BTreeSet::new(),
+            next_relief: Some(Instant::now()),
             period_start: Instant::now(),
             synced_in_period: BTreeSet::new(),
         };
@@ -49,6 +53,7 @@ pub(super) fn start(replicas: &Arc<ReplicaManager>) {
 enum Ended {
     Commit(Vec<SyncRequest>),
     Sync(SyncRequest),
+    Relief,
 }
 
 struct Committer {
@@ -64,6 +69,8 @@ struct Committer {
     /// For each log whose sync runs: the request that needs another one.
     syncs: BTreeMap<TopicIdPartition, Option<SyncRequest>>,
     sync_times: BTreeSet<(Instant, TopicIdPartition)>,
+    /// When a crowded journal may next be checkpointed. `None` while that runs.
+    next_relief: Option<Instant>,
     period_start: Instant,
     synced_in_period: BTreeSet<TopicIdPartition>,
 }
@@ -95,14 +102,15 @@ impl Committer {
             let taken = [self.commit_since, self.next_commit_since, oldest_sync];
             queue.set_oldest_taken(taken.into_iter().flatten().min());
             tokio::select! {
-                biased;
-                Some(ended) = self.running.next() => match ended {
-                    Ended::Commit(requests) => self.on_committed(requests),
-                    Ended::Sync(request) => self.on_synced(&request),
-                },
-                () = queue.changed() => {}
-                () = async { sleep_until(deadline.unwrap_or_else(Instant::now)).await }, if deadline.is_some() => {}
-            }
+                           biased;
+                           Some(ended) = self.running.next() => match ended {
+                               Ended::Commit(requests) => self.on_committed(requests),
+                               Ended::Sync(request) => self.on_synced(&request),
+            Ended::Relief => self.next_relief = Some(Instant::now() + RELIEF_PAUSE),
+                           },
+                           () = queue.changed() => {}
+                           () = async { sleep_until(deadline.unwrap_or_else(Instant::now)).await }, if deadline.is_some() => {}
+                       }
         }
     }
 
@@ -138,6 +146,22 @@ impl Committer {
             if request.tail.is_bypassing() {
                 self.sync(request);
             }
+        }
+        self.relieve_if_crowded();
+    }
+
+    fn relieve_if_crowded(&mut self) {
+        let is_crowded = self
+            .replicas
+            .logs
+            .journal(self.directory)
+            .is_ok_and(|journal| journal.is_crowded());
+        if is_crowded && self.next_relief.take_if(|at| *at <= Instant::now()).is_some() {
+            let (replicas, directory, pool) = (Arc::clone(&self.replicas), self.directory, self.journal_pool.clone());
+            self.running.push(Box::pin(async move {
+                pool.run(move || relieve_journal(&replicas, directory)).await;
+                Ended::Relief
+            }));
         }
     }
 

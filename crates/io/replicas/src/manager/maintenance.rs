@@ -143,6 +143,22 @@ fn sync_round(replicas: &ReplicaManager, directory: usize, round: usize, turns: 
     let _ = journal.free();
 }
 
+/// Checkpoints a journal that fills faster than the rounds free it. In a full one, every log would sync its own files for each write.
+pub(super) fn relieve_journal(replicas: &ReplicaManager, directory: usize) {
+    let Ok(journal) = replicas.logs().journal(directory) else {
+        return;
+    };
+    let ids = Vec::from_iter(journal.crowding_logs());
+    let threads = replicas.pool().recovery_threads(SYNC_THREADS_MAX).logs();
+    // As in a round, errors need no handling.
+    let Ok(_) = on_threads(threads, &ids, |id| {
+        let partition = replicas.partition(*id).filter(|it| it.directory() == directory);
+        drop(partition.map(|it| it.flush_with(Log::frequent_flush_task)));
+        Ok::<_, Infallible>(())
+    });
+    let _ = journal.free();
+}
+
 /// Stores the position of each new metadata image in a directory. The replicas don't wait for this write, because a slow
 /// disk would then delay every change of leaders.
 async fn write_seen_metadata(replicas: Arc<ReplicaManager>, directory: usize) {

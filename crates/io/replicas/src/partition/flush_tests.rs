@@ -216,3 +216,22 @@ async fn only_a_log_with_few_new_bytes_waits_for_its_turn() {
     }
     assert_eq!(partition.sync_need(), Some(SyncNeed::Now));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_journal_that_would_fill_within_a_round_is_checkpointed_early() {
+    let disk = Arc::new(storage::testing::MemoryFileSystem::new());
+    let lone = LoneReplicas::on_disk(&["a"], &["/data"], disk, crate::BlockingPool::Inline).await;
+    lone.replicas.logs().enable_journals();
+    let partition = partition(&lone);
+    set_flush(&partition, Some(1), None);
+    let (began, mut own_syncs) = (Instant::now(), 0);
+    // The journal has room for 256 commits.
+    for _ in 0..1_000 {
+        let appended = append(&partition);
+        let end = appended.end_offset;
+        appended.committed().await.unwrap();
+        sleep(Duration::from_millis(2)).await;
+        own_syncs += u32::from(partition.recovery_point() == end);
+    }
+    assert!(began.elapsed() < ROUND && (1..20).contains(&own_syncs), "{own_syncs}");
+}

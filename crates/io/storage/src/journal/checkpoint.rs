@@ -23,6 +23,18 @@ impl Journal {
         ledger.begin_round()
     }
 
+    /// Whether a checkpoint is due, even before the next round.
+    #[must_use]
+    pub fn is_crowded(&self) -> bool {
+        self.ledger.lock().is_crowded()
+    }
+
+    /// The logs that such a checkpoint must sync.
+    #[must_use]
+    pub fn crowding_logs(&self) -> BTreeSet<TopicIdPartition> {
+        self.ledger.lock().crowding_logs()
+    }
+
     /// Frees the files that no log needs any more. Blocks on the disk.
     ///
     /// # Errors
