@@ -57,12 +57,20 @@ install_faults() {
   install iptables iptables
 }
 
-install_java() {
-  install javac default-jdk-headless
-  install mvn maven
+# is_at_least VERSION COMMAND..: succeeds if the first number that the command prints is that version or a later one.
+is_at_least() {
+  local found
+  found=$("${@:2}" 2>/dev/null | grep -oE '[0-9]+(\.[0-9]+)+') || return
+  printf '%s\n' "$1" "${found%%$'\n'*}" | sort --version-sort --check=quiet
 }
 
-install_python() { python3 -c 'import ensurepip, pip' 2>/dev/null || install no-pip python3 python3-pip python3-venv; }
+install_java() {
+  is_at_least 25 javac --version || from_conda java-25 openjdk=25
+  command -v mvn >/dev/null || from_conda maven maven
+}
+
+# .python-version stays at 3.14 until lz4, which kafka-python needs, has a build for 3.15.
+install_python() { is_at_least "$(<.python-version)" python3 --version || from_conda python "python=$(<.python-version)"; }
 
 # For tests/overload: pinned versions of librdkafka, ruff and mypy.
 install_python_tools() {
@@ -79,8 +87,10 @@ install_clients() {
   install_java
 }
 
-install_node() {
-  install npm nodejs npm
+install_node() { is_at_least 26 node --version || from_conda node-26 nodejs=26; }
+
+install_node_clients() {
+  install_node
   # npm compiles kafka-javascript if it can't download the binary.
   [ -f /usr/include/openssl/ssl.h ] || install no-openssl-headers libssl-dev
 }
@@ -106,17 +116,10 @@ install_registry_tools() {
   fi
 }
 
-# Playwright and Vitest need Node 20, and Debian 12 has 18.
-install_node_20() {
-  if ! { command -v npm && node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)'; } >/dev/null 2>&1; then
-    from_conda node-20 nodejs=20
-  fi
-}
-
 # For tests/console.
 install_browser() {
   install chromium chromium fonts-dejavu-core
-  install_node_20
+  install_node
   bash tests/console/run.sh prepare
 }
 
@@ -133,7 +136,7 @@ install_s3_server() {
 install_other_stores() {
   install openssl openssl
   from_conda minio minio-server=2025.01.20
-  from_conda node-22 'nodejs>=22.22'
+  install_node
   [ -x "$tools/azurite/node_modules/.bin/azurite-blob" ] ||
     npm install --ignore-scripts --no-audit --no-fund --prefix "$tools/azurite" azurite@3.37.0
 }
@@ -147,7 +150,7 @@ install_cross_compilers() {
   install mold mold
   rustup target add aarch64-unknown-linux-gnu aarch64-apple-darwin
   [ -x "$tools/zig/bin/pip" ] || python3 -m venv "$tools/zig"
-  "$tools/zig/bin/pip" install --quiet cargo-zigbuild==0.24.1 ziglang==0.15.2
+  "$tools/zig/bin/pip" install --quiet cargo-zigbuild==0.25.1 ziglang==0.17.1
   PATH=$tools/zig/bin:$PATH
 }
 

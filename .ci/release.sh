@@ -219,7 +219,7 @@ section_differ() {
 # Kafka's tools beside Klamm's. All clients, also old versions, Node, Rust and Kafka Connect.
 section_clients() {
   install_clients
-  install_node
+  install_node_clients
   use_shipped_binary
   step 'all clients' bash tests/compat/run.sh
 }
@@ -229,7 +229,7 @@ section_schemas() {
   install_clients
   install shellcheck shellcheck
   install wrk wrk
-  from_conda node-22 'nodejs>=22.22'
+  install_node
   use_shipped_binary
   step serializers bash tests/compat/schemas/run.sh
   check 'linters and type checkers' bash tests/compat/schemas/run.sh lint
@@ -258,7 +258,7 @@ section_image() {
   step compose bash tests/compat/compose.sh
   step 'compose under overload' bash tests/overload/run.sh compose
   step "the image's contract" bash tests/compat/image/contract.sh
-  from_conda node-22 'nodejs>=22.22'
+  install_node
   step Testcontainers bash tests/compat/image/testcontainers.sh
 }
 
@@ -272,7 +272,7 @@ section_packages() {
   install ip iproute2
   install systemd-analyze systemd
   install_registry_tools
-  install_node_20
+  install_node
   install_java
   install_python
   /usr/bin/python3 -c 'import yaml' 2>/dev/null || install no-yaml python3-yaml

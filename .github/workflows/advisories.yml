@@ -23,7 +23,7 @@ jobs:
         with:
           init-shell: none
       - name: Install Rust
-        run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+        run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - name: Check the advisories
         run: |
           export logs=$RUNNER_TEMP

@@ -35,7 +35,7 @@ jobs:
         with:
           init-shell: none
       - name: Install Rust
-        run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+        run: rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt && rustup default 1.100
       - if: inputs.release-section
         uses: actions/download-artifact@v4
         with:

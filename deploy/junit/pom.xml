@@ -5,7 +5,7 @@
   <artifactId>klamm-junit</artifactId>
   <version>0.0.0</version>
   <name>Klamm for JUnit</name>
-  <description>A Kafka-compatible cluster for JUnit 5 tests, without Docker</description>
+  <description>A Kafka-compatible cluster for JUnit tests, without Docker</description>
   <url>@URL@</url>
   <scm><url>@URL@</url><connection>scm:git:@URL@.git</connection></scm>
   <licenses>
@@ -21,14 +21,14 @@
     </developer>
   </developers>
   <properties>
-    <maven.compiler.release>11</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter-api</artifactId>
-      <version>5.11.4</version>
+      <version>6.1.3</version>
       <scope>provided</scope>
     </dependency>
   </dependencies>
@@ -37,27 +37,27 @@
     <plugins>
       <plugin>
         <artifactId>maven-resources-plugin</artifactId>
-        <version>3.3.1</version>
+        <version>3.5.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.13.0</version>
+        <version>3.16.0</version>
         <configuration>
           <compilerArgs><arg>-Xlint:all,-options</arg><arg>-Werror</arg></compilerArgs>
         </configuration>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
-        <version>3.4.2</version>
+        <version>3.5.1</version>
       </plugin>
       <plugin>
         <artifactId>maven-source-plugin</artifactId>
-        <version>3.3.1</version>
+        <version>3.5.0</version>
         <configuration><excludeResources>true</excludeResources></configuration>
       </plugin>
       <plugin>
         <artifactId>maven-javadoc-plugin</artifactId>
-        <version>3.11.2</version>
+        <version>3.12.0</version>
         <configuration><doclint>all,-missing</doclint><detectJavaApiLink>false</detectJavaApiLink></configuration>
       </plugin>
     </plugins>

@@ -26,7 +26,7 @@
 # KLAMM_KEEP     if set, the logs and data are kept
 # BOOTSTRAP      a running cluster to use instead, by one part at a time; `dump` needs its log directories in LOG_DIRS then
 # COMPAT_HOME    where clients are installed (default: ~/.cache/klamm-compat), kept between runs
-# Needs kcat, curl, openssl, python3 with venv, a JDK and Maven, and Go. The release check also needs cargo, and Node 20 with npm. If npm
+# Needs kcat, curl, openssl, python3 with venv, a JDK and Maven, and Go. The release check also needs cargo, and Node 26 with npm. If npm
 # can't download the binary of kafka-javascript, it needs a C++ compiler and OpenSSL's headers. The last line of the output counts the checks.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)

@@ -65,7 +65,7 @@ class Node:
                 connection.request("GET", path)
                 response = connection.getresponse()
                 return response.read().decode() if response.status == 200 else None
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return None
 
     def metric(self, name: str) -> int:

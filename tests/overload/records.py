@@ -16,7 +16,7 @@ class Record(NamedTuple):
     offset: int
 
     @staticmethod
-    def of(message: Message) -> "Record":
+    def of(message: Message) -> Record:
         key, partition, offset = message.key(), message.partition(), message.offset()
         assert key is not None and partition is not None
         return Record(int(key), partition, UNKNOWN_OFFSET if offset is None else offset)

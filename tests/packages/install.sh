@@ -119,8 +119,8 @@ test_wheel() {
 
 test_npm() {
   echo '{}' >package.json
-  npm install --loglevel=error --no-audit --no-fund "$PACKAGES"/klamm-npm-*-linux-"$(node -p process.arch)".tgz typescript@5.6.3 @types/node@20.19.0 \
-    kafkajs@2.2.4 vitest@3.2.4 jest@30.2.0
+  npm install --loglevel=error --no-audit --no-fund "$PACKAGES"/klamm-npm-*-linux-"$(node -p process.arch)".tgz typescript@7.1.2 @types/node@26.6.13 \
+    kafkajs@2.2.4 vitest@5.1.2 jest@30.5.2
   node_modules/.bin/klamm --version
   cp "$here"/{node-cluster,suites/cluster.test}.mts .
   bash "$here/recipe.sh" orders.test.mts orders.test.cjs

@@ -25,7 +25,7 @@ class CpuTicks(NamedTuple):
     total: int
 
     @staticmethod
-    def now() -> "CpuTicks":
+    def now() -> CpuTicks:
         user, nice, system, idle, io_wait, *interrupts_and_steal = map(int, Path("/proc/stat").read_text().split()[1:9])
         return CpuTicks(idle + io_wait, user + nice + system + idle + io_wait + sum(interrupts_and_steal))
 

@@ -87,7 +87,7 @@ def figure(story: Story, chart: Chart) -> str:
     values = (point.mean() if chart.shows_mean else point.highest for series in curves.values() for point in series.points)
     axes = Axes(chart, story.now(), max(values, default=1))
     legend = "".join(f'<span style="color:{colour}">━ {name}</span>' for name, colour in zip(curves, COLOURS, strict=False))
-    drawn = [axes.grid(), *map(axes.band, story.spans), *map(axes.curve, curves.values(), COLOURS)]
+    drawn = [axes.grid(), *map(axes.band, story.spans), *map(axes.curve, curves.values(), COLOURS, strict=False)]
     return f'<h3>{chart.title}{legend}</h3><svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="{chart.title}">{"".join(drawn)}</svg>'
 
 

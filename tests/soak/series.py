@@ -19,7 +19,7 @@ class Point(NamedTuple):
     def mean(self) -> float:
         return self.total / self.samples
 
-    def merged(self, later: "Point") -> "Point":
+    def merged(self, later: Point) -> Point:
         lowest, highest = min(self.lowest, later.lowest), max(self.highest, later.highest)
         return Point(self.time, lowest, highest, self.total + later.total, self.samples + later.samples)
 

@@ -37,9 +37,7 @@ git archive "$commit" | tar -xm -C "$work"
 
 # The build uses a copy of the compiled libraries, so it can't replace a file of the current build.
 mkdir -p "$work/target/debug"
-for folder in build deps .fingerprint; do
-  [ ! -d "$target/debug/$folder" ] || cp -a --reflink=auto "$target/debug/$folder" "$work/target/debug"
-done
+[ ! -d "$target/debug/build" ] || cp -a --reflink=auto "$target/debug/build" "$work/target/debug"
 
 # With today's dev profile, the copied libraries fit.
 sed -n '/^\[profile\.dev\]/,/^\[profile\.release\]/p' Cargo.toml >"$work/profile.toml"

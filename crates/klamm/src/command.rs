@@ -102,7 +102,6 @@ pub(crate) enum AnyBucketCommand {
 
 /// Runs a command. On failure, prints the error to standard error and returns exit code 1. `whole` is clap's definition
 /// of the entire `klamm` command line, which shell completion needs.
-#[must_use]
 pub(crate) fn run(command: Command, matches: &clap::ArgMatches, whole: clap::Command) -> ExitCode {
     let executed = crate::one_cluster::check(matches).and_then(|()| execute(command, whole));
     let relayed = terminal::relay::finish();

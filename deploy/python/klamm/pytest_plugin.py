@@ -7,12 +7,12 @@ import pytest
 from klamm import Cluster
 
 
-def pytest_configure(config: "pytest.Config") -> None:
+def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "klamm(**options): the arguments of klamm.Cluster for the fixture klamm_cluster")
 
 
 @pytest.fixture
-def klamm_cluster(request: "pytest.FixtureRequest") -> Iterator[Cluster]:
+def klamm_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """A running cluster for this test alone. `@pytest.mark.klamm(...)` takes the arguments of `Cluster`."""
     marker = request.node.get_closest_marker("klamm")
     with Cluster(*marker.args, **marker.kwargs) if marker else Cluster() as cluster:

@@ -55,7 +55,7 @@ class Nodes:
             ]
             (folder / f"{node}.properties").write_text("\n".join(lines + settings) + "\n")
 
-    def __enter__(self) -> "Nodes":
+    def __enter__(self) -> Nodes:
         try:
             self.start()
         except BaseException:

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # testcontainers.sh [java|go|node|python]..: the official Kafka modules of Testcontainers start the image. A client then writes a
-# record and reads it in a group. Needs a JDK with Maven, Go, Node 22.22 or later, and Python.
+# record and reads it in a group. Needs a JDK with Maven, Go, Node 26, and Python.
 set -uo pipefail
 source "$(dirname "$0")/common.sh"
 home=${COMPAT_HOME:-$HOME/.cache/klamm-compat}/testcontainers

@@ -2,13 +2,13 @@
 import kafkajs from 'kafkajs'
 import snappy from 'kafkajs-snappy'
 import { compressFrame, decompressFrame } from 'lz4-napi'
-import zstd from '@mongodb-js/zstd'
+import { zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { EXISTS, Inbox, UNKNOWN } from './adapter.mjs'
 
 const { CompressionCodecs, CompressionTypes, ConfigResourceTypes, Kafka, logLevel } = kafkajs
 CompressionCodecs[CompressionTypes.Snappy] = snappy
 CompressionCodecs[CompressionTypes.LZ4] = () => ({ compress: encoder => compressFrame(encoder.buffer), decompress: decompressFrame })
-CompressionCodecs[CompressionTypes.ZSTD] = () => ({ compress: encoder => zstd.compress(encoder.buffer), decompress: zstd.decompress })
+CompressionCodecs[CompressionTypes.ZSTD] = () => ({ compress: encoder => zstdCompressSync(encoder.buffer), decompress: zstdDecompressSync })
 
 export async function connect(brokers) {
   // The library also retries after the error that a topic doesn't exist.

@@ -1,4 +1,4 @@
-// @platformatic/kafka, in both group protocols. zstd needs Node 22.15 or later.
+// @platformatic/kafka, in both group protocols.
 import {
   Admin, ConfigResourceTypes, Consumer, GroupProtocols, IncrementalAlterConfigOperationTypes, ListOffsetTimestamps, Producer,
   compressionsAlgorithms, stringDeserializers, stringSerializers

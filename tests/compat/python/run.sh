@@ -7,14 +7,18 @@ set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/../lock.sh"
 result=0
-# The old version has no wheels for Python 3.12 and later.
-with_old() { [ -z "${QUICK:-}" ] && python3 -c 'import sys; sys.exit(sys.version_info >= (3, 12))'; }
+# The old version has no wheels for Python 3.12 and later, so it runs on the system's Python.
+old_python=/usr/bin/python3
+with_old() { [ -z "${QUICK:-}" ] && "$old_python" -c 'import sys; sys.exit(sys.version_info >= (3, 12))'; }
 
 # environment NAME REQUIREMENTS: makes the virtual environment NAME, with the packages of the file REQUIREMENTS.
 environment() { locked "$1" install_packages "$COMPAT_HOME/$1" "$here/$2" >&2; }
 install_packages() {
   ! cmp -s "$2" "$1/installed" || return 0
-  python3 -m venv "$1" && "$1/bin/pip" install -q --disable-pip-version-check --only-binary :all: -r "$2" && cp "$2" "$1/installed"
+  local python=python3
+  [ "${1##*/}" != venv-old ] || python=$old_python
+  "$python" -m venv --without-pip "$1" &&
+    python3 -m pip --python "$1/bin/python" install -q --disable-pip-version-check --only-binary :all: -r "$2" && cp "$2" "$1/installed"
 }
 
 # clients NAME REQUIREMENTS PROGRAM: runs the program in that environment.

@@ -70,8 +70,8 @@ def measure(cluster: contextlib.AbstractContextManager[str]) -> list[float]:
 
 
 def report(name: str, runs: list[list[float]]) -> float:
-    medians: list[float] = [statistics.median(phase) for phase in zip(*runs)]
-    figures = ", ".join(f"{phase} {seconds:.2f} s" for phase, seconds in zip(PHASES, medians))
+    medians: list[float] = [statistics.median(phase) for phase in zip(*runs, strict=False)]
+    figures = ", ".join(f"{phase} {seconds:.2f} s" for phase, seconds in zip(PHASES, medians, strict=False))
     print(f"{name}, medians of {len(runs)}: {figures}; the slowest took {max(run[-1] for run in runs):.2f} s", flush=True)
     return medians[-1]
 

@@ -3,12 +3,9 @@
 import struct
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from messages import FETCH, NULL_STRING, appended, batch, next_offsets, produce
 from wire import Connection, Reader, Refused, Request, array, int32, string
-
-T = TypeVar("T")
 
 LIST_OFFSETS, OFFSET_COMMIT, FIND_COORDINATOR, CREATE_TOPICS, DELETE_TOPICS, INIT_PRODUCER_ID, ALTER_CONFIGS = 2, 8, 10, 19, 20, 22, 44
 LATEST, EARLIEST = -1, -2
@@ -18,12 +15,12 @@ RECORD = batch(10)
 
 
 @dataclass
-class Call(Generic[T]):
+class Call[T]:
     request: Request
     read: Callable[[Reader], T]
 
 
-def ask(connection: Connection, call: Call[T]) -> T:
+def ask[T](connection: Connection, call: Call[T]) -> T:
     return call.read(connection.ask(call.request))
 
 

@@ -10,13 +10,10 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack
 from itertools import islice
 from pathlib import Path
-from typing import TypeVar
 
 from bench.nodes import Node
 from growth.calls import Call, ask, create_topics, list_offset
 from wire import Address, Connection
-
-T = TypeVar("T")
 
 PATIENCE_S = 600
 # Apache Kafka handles one request of a connection at a time, so a load needs several.
@@ -35,7 +32,7 @@ SETTINGS = [
 ]
 
 
-def chunks(items: Iterable[T], size: int) -> Iterator[list[T]]:
+def chunks[T](items: Iterable[T], size: int) -> Iterator[list[T]]:
     rest = iter(items)
     while chunk := list(islice(rest, size)):
         yield chunk
@@ -96,10 +93,10 @@ class Cluster(ExitStack):
     def connect(self, port: int | None = None, client: str = "growth") -> Connection:
         return self.enter_context(Connection(Address("127.0.0.1", port or self.nodes[0].port), client, PATIENCE_S))
 
-    def ask(self, call: Call[T]) -> T:
+    def ask[T](self, call: Call[T]) -> T:
         return ask(self._lanes[0], call)
 
-    def ask_all(self, calls: Iterable[Call[T]], lanes: int = LANES) -> list[T]:
+    def ask_all[T](self, calls: Iterable[Call[T]], lanes: int = LANES) -> list[T]:
         """Pipelines the calls. They keep their order only with one lane, but the results always do."""
         results: list[T] = []
         for window in chunks(calls, lanes * IN_FLIGHT):
@@ -109,7 +106,7 @@ class Cluster(ExitStack):
             results += (call.read(response) for call, response in zip(window, responses, strict=True))
         return results
 
-    def retry(self, action: Callable[[], T]) -> T:
+    def retry[T](self, action: Callable[[], T]) -> T:
         """Repeats the action after an error code or a failed connection. The pauses grow, so that polling costs the nodes little."""
         began = time.monotonic()
         while True:

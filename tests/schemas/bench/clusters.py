@@ -9,12 +9,11 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from nodes import IDS, KLAMM, Node
 from wire import end_offsets
 
-T = TypeVar("T")
 # Each figure has its name and its samples.
 Figures = Iterator[tuple[str, list[float]]]
 
@@ -22,7 +21,7 @@ PATIENCE_S = 120
 CLUSTER_PORTS = 12
 
 
-def wait_for(what: str, attempt: Callable[[], T | None], pause: float = 0.005) -> T:
+def wait_for[T](what: str, attempt: Callable[[], T | None], pause: float = 0.005) -> T:
     deadline, last_error = time.monotonic() + PATIENCE_S, None
     while time.monotonic() < deadline:
         try:

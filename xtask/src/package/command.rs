@@ -33,7 +33,7 @@ pub(crate) enum Kind {
     Npm,
     /// The packages for an npm registry: `klamm`, and one with each binary
     Npmjs,
-    /// JUnit 5 extension; needs a JDK and Maven
+    /// JUnit extension; needs a JDK and Maven
     Jar,
     /// The jar with its POM, sources and Javadoc, for a Maven repository
     Maven,

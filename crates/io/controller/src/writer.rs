@@ -25,7 +25,7 @@ use metadata::proto::{ControlRequest, ControlResponse, MarkHistoryRequest};
 use parking_lot::Mutex;
 use quota::Windows;
 use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 use types::MetadataOffset;

@@ -11,7 +11,7 @@ use login::NodeSecurity;
 use metadata::levels::Release;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use rpc::Network;
 use storage::FileSystem;
 use tokio::sync::watch;

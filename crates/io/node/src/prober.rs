@@ -53,7 +53,7 @@ impl Prober {
         let mut watches: BTreeMap<Target, PathWatch> = BTreeMap::new();
         let mut voters = Vec::new();
         let mut link = LinkMeter::default();
-        for round in 0_usize.. {
+        for round in 0..usize::MAX {
             while !self.may_probe() {
                 self.expect_witnesses(&[]);
                 sleep(ROUND / 4).await;

@@ -79,7 +79,7 @@ impl Budget {
         let one_more = |used| (used < self.files).then_some(used + 1);
         if self
             .used
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, one_more)
             .is_ok()
         {
             return Some(Place(Arc::clone(self)));

@@ -138,7 +138,7 @@ fn fill(file: &fs::File, length: u64) -> io::Result<()> {
 /// Fills `bytes` with pseudo-random data (SplitMix64), which a file system can't compress.
 fn make_noise(bytes: &mut [u8], seed: u64) {
     let mut state = seed;
-    for word in bytes.chunks_exact_mut(8) {
+    for word in bytes.as_chunks_mut::<8>().0 {
         state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = state;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

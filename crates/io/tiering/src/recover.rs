@@ -64,7 +64,7 @@ pub(super) async fn restart(tier: &Tier, partition: Arc<Partition>) -> Result<Ar
     let end = Offset(mark.tiered_end);
     logging::warn!(topic = %partition.topic(), partition = %partition.id().partition, log_end_offset = %partition.log_end().1,
         tiered_end_offset = %end, effect = "its log continues after them", "the elected replica lacks records that the bucket has");
-    let producers = Some(manifest.producers.clone()).filter(|_| manifest.end() == Some(end));
+    let producers = (manifest.end() == Some(end)).then(|| manifest.producers.clone());
     let work = move |partition: &Partition| partition.restart_for_recovery(epoch, end, &producers.unwrap_or_default());
     tier.with_log(&partition, work).await?;
     Ok(partition)

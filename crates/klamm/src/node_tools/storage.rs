@@ -285,7 +285,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (folder, b) = (folder.path(), folder.path().join("b"));
         assert_eq!(tool(folder, "info").unwrap(), ExitCode::FAILURE);
-        tool(folder, "format -t first").unwrap();
+        assert_eq!(tool(folder, "format -t first").unwrap(), ExitCode::SUCCESS);
         assert_eq!(tool(folder, "info").unwrap(), ExitCode::SUCCESS);
         assert!(
             tool(folder, "format -t first")
@@ -293,7 +293,7 @@ mod tests {
                 .to_string()
                 .contains("already formatted")
         );
-        tool(folder, "format -g -t second").unwrap();
+        assert_eq!(tool(folder, "format -g -t second").unwrap(), ExitCode::SUCCESS);
         let found = MetaProperties::read(&RealFileSystem, &b).unwrap().unwrap();
         assert_eq!(found.cluster_id.unwrap().0, "first");
         assert!(MetaProperties::is_foreign(&RealFileSystem, &b));
@@ -307,8 +307,14 @@ mod tests {
     fn the_node_gets_the_users_of_the_first_format_as_derived_keys() {
         let folder = tempfile::tempdir().unwrap();
         let (folder, entry) = (folder.path(), "SCRAM-SHA-256=[name=a,password=top-secret]");
-        tool(folder, &format!("format -t id -S {entry}")).unwrap();
-        tool(folder, "format -g -t id -S SCRAM-SHA-256=[name=b,password=x]").unwrap();
+        assert_eq!(
+            tool(folder, &format!("format -t id -S {entry}")).unwrap(),
+            ExitCode::SUCCESS
+        );
+        assert_eq!(
+            tool(folder, "format -g -t id -S SCRAM-SHA-256=[name=b,password=x]").unwrap(),
+            ExitCode::SUCCESS
+        );
         let stored = folder.join("a/klamm.bootstrap.scram");
         assert_eq!(stored.metadata().unwrap().permissions().mode() & 0o777, 0o600);
         assert!(!std::fs::read_to_string(stored).unwrap().contains("top-secret"));
@@ -331,8 +337,14 @@ mod tests {
             ("-r 9.9", None),
         ] {
             let folder = tempfile::tempdir().unwrap();
-            tool(folder.path(), &format!("format -t id {option}")).unwrap();
-            tool(folder.path(), "format -g -t id -r 4.1").unwrap();
+            assert_eq!(
+                tool(folder.path(), &format!("format -t id {option}")).unwrap(),
+                ExitCode::SUCCESS
+            );
+            assert_eq!(
+                tool(folder.path(), "format -g -t id -r 4.1").unwrap(),
+                ExitCode::SUCCESS
+            );
             let file = folder.path().join("server.properties");
             let source = SettingsSource {
                 file: Some(&file),

@@ -320,7 +320,7 @@ fn broker_places<'a>(name: &'a str, broker: &'a BrokerDefaults) -> impl Iterator
         .chain(default)
         .map(move |(source, value)| ConfigSynonym {
             name: name.to_owned(),
-            value: Some(value.to_owned()).filter(|_| !sensitive),
+            value: (!sensitive).then(|| value.to_owned()),
             source,
         })
 }

@@ -57,7 +57,7 @@ impl Marks {
             record.last = now;
             let since = *record.since.get_or_insert(now);
             if now >= since + settings.patience(*witnesses) {
-                newest_fault = newest_fault.max(Some(since).filter(|_| !view.slow.contains_key(id)));
+                newest_fault = newest_fault.max((!view.slow.contains_key(id)).then_some(since));
                 changes.extend((!brokers[id].is_marked).then_some(*id));
             }
         }

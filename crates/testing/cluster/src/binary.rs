@@ -17,10 +17,10 @@ pub fn klamm_binary() -> anyhow::Result<PathBuf> {
             bail!("KLAMM_BIN={} is not a file", path.display())
         };
     }
-    // Look for the binary relative to the test executable, which is `<target>/<profile>/deps/<name>-<hash>`.
+    // Look for the binary relative to the test executable, which is `<target>/<profile>/build/<package>/<hash>/out/<name>`.
     // `CARGO_BIN_EXE` can't be used, because Cargo sets it only for binaries of the same package.
     let test = std::env::current_exe().context("can't find the path of the test")?;
-    let candidates = test.ancestors().skip(1).take(2).map(|folder| folder.join("klamm"));
+    let candidates = test.ancestors().skip(1).take(5).map(|folder| folder.join("klamm"));
     match candidates.into_iter().find(|path| path.is_file()) {
         Some(path) => Ok(path),
         None => bail!(

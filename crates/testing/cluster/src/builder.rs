@@ -192,7 +192,7 @@ impl ClusterBuilder {
     fn places(&self) -> anyhow::Result<Vec<Place>> {
         let count = self.brokers + self.controllers;
         let ports = free_ports(count * 3)?;
-        let ports = ports.chunks_exact(3).map(|ports| Ports {
+        let ports = ports.as_chunks::<3>().0.iter().map(|ports| Ports {
             client: ports[0],
             controller: ports[1],
             http: ports[2],

@@ -113,7 +113,7 @@ impl World {
         let node = &self.nodes[at];
         let (log, shutdown) = (node.recovered_log(), node.disk.shutdown);
         let life = node.life.wrapping_add(1);
-        let previous = Some(node.epoch).filter(|_| shutdown != LastShutdown::Unknown);
+        let previous = (shutdown != LastShutdown::Unknown).then_some(node.epoch);
         let mut request = registration(node.id, life, previous, !shutdown.kept_writes());
         let unclean = self.latest().id.filter(|_| log.is_unclean(shutdown));
         request.unclean_partitions.extend(unclean.map(Into::into));

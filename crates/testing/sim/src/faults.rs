@@ -1,6 +1,6 @@
 //! The faults that the simulator can inject, and how a seed selects them.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use storage::testing::{Operation, Step};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bugs::Bug;
 use metadata::levels::Release;
-use rand::{Rng, RngCore};
+use rand::{Rng, RngExt};
 use storage::testing::{MemoryFileSystem, Operation, Step};
 use tokio::sync::watch;
 

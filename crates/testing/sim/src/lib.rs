@@ -74,6 +74,8 @@ mod tests;
 #[cfg(test)]
 mod upgrade_tests;
 
+use workspace_hack as _;
+
 pub use bugs::Bug;
 pub use campaign::campaign;
 pub use faults::FaultPlan;

@@ -101,7 +101,7 @@ impl World {
 
 #[cfg(test)]
 mod tests {
-    use rand::Rng;
+    use rand::RngExt;
     use rand::seq::SliceRandom;
 
     use super::*;

@@ -20,7 +20,7 @@ use admin::rescue::{RescueOptions, Rescued, Rescues};
 use admin::topics::{Accepted, UndeleteOptions, Undeleted, Undeletion};
 use anyhow::{Result, ensure};
 use futures::future::{BoxFuture, LocalBoxFuture};
-use rand::Rng;
+use rand::RngExt;
 use types::TopicId;
 
 use crate::dialer::{Location, SimDialer};
@@ -107,7 +107,7 @@ impl Interruption {
     pub(crate) const NEVER: Self = Self(u32::MAX);
 
     /// Interrupts two of three runs of a procedure that waits about `awaits` times.
-    pub(crate) fn draw(dice: &mut impl Rng, awaits: u32) -> Self {
+    pub(crate) fn draw(dice: &mut impl RngExt, awaits: u32) -> Self {
         if dice.random_ratio(2, 3) {
             Self(dice.random_range(1..=awaits))
         } else {

@@ -5,7 +5,7 @@ use std::sync::Once;
 use std::sync::atomic::Ordering;
 use std::thread;
 
-use rand::Rng;
+use rand::RngExt;
 
 use crate::clients::{TOPIC, Writer};
 use crate::dialer::Location;

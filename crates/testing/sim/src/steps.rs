@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use storage::testing::{Operation, Step};
 
 use crate::faults::{Crash, Fault};

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use metadata::levels::{LEVEL_FEATURE, Level, Release};
-use rand::Rng;
+use rand::RngExt;
 use wire::messages::UpdateFeaturesRequest;
 use wire::messages::update_features_request::FeatureUpdateKey;
 use wire::protocol::StrBytes;

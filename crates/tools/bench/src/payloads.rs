@@ -2,7 +2,7 @@
 //! generates the same values.
 
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 /// The maximum number of different record values in the pool. The pool has fewer if this many would exceed
 /// [`POOL_BYTES`].

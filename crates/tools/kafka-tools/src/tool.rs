@@ -59,7 +59,6 @@ fn known(name: &str) -> Option<&'static str> {
 
 impl Called {
     /// Runs Klamm's version of the tool. Returns the exit code that Apache Kafka's version would return.
-    #[must_use]
     pub fn run(self) -> ExitCode {
         let (tool, arguments) = match self.resolve() {
             Ok(resolved) => resolved,

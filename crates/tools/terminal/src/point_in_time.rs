@@ -124,7 +124,7 @@ impl Zone {
         }
         let wall = local.and_utc().timestamp_millis();
         let offsets = [wall - DAY_MS, wall + DAY_MS].map(|near| self.offset_ms(near));
-        match offsets.map(|offset| Some(offset).filter(|_| self.offset_ms(wall - offset) == offset)) {
+        match offsets.map(|offset| (self.offset_ms(wall - offset) == offset).then_some(offset)) {
             [Some(first), Some(second)] if first != second => Err(format!(
                 "{local} comes twice in {self}, because the clocks go back: end it with {} for the first, or {} for the second",
                 offset_text(first),

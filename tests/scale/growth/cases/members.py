@@ -5,7 +5,6 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 from growth import compact
 from growth.calls import TIMEOUT, Call, ask, code_at, commit, find_coordinator, of_topic, offsets
@@ -13,8 +12,6 @@ from growth.cluster import Cluster
 from growth.compact import EMPTY, NO_TAGS, NULL
 from growth.meter import Meter
 from wire import Connection, Reader, Refused, Request, array, int32, sized, string
-
-T = TypeVar("T")
 
 JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, SYNC_GROUP, CONSUMER_HEARTBEAT, SHARE_HEARTBEAT, STREAMS_HEARTBEAT = 11, 12, 13, 14, 68, 76, 88
 MEMBER_ID_REQUIRED = 79
@@ -154,7 +151,7 @@ def _start(cluster: Cluster, size: int) -> list[Connection]:
     return connections
 
 
-def _at_once(connections: list[Connection], calls: Iterable[Call[T]]) -> None:
+def _at_once[T](connections: list[Connection], calls: Iterable[Call[T]]) -> None:
     prepared = list(zip(connections, calls, strict=True))
     for connection, call in prepared:
         connection.send(call.request)

@@ -162,9 +162,7 @@ impl Drop for Turn<'_> {
             self.client.step_nanos.store(cost, Relaxed);
             turns.usual_nanos.store(cost, Relaxed);
         }
-        let _ = turns
-            .running
-            .fetch_update(Relaxed, Relaxed, |steps| steps.checked_sub(1));
+        let _ = turns.running.try_update(Relaxed, Relaxed, |steps| steps.checked_sub(1));
         turns.step_ended.notify_one();
     }
 }

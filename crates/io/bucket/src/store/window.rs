@@ -56,7 +56,7 @@ impl Window {
     fn resize(&self, change: impl Fn(usize) -> usize) -> bool {
         let allowed = |size| Some(change(size)).filter(|size| (LEAST_BYTES..=MOST_BYTES).contains(size));
         self.size
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, allowed)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, allowed)
             .is_ok()
     }
 }

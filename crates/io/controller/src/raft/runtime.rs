@@ -8,8 +8,8 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, OptionalSend};
-use openraft_rand::TryRng;
 use openraft_rt_tokio::TokioRuntime;
+use rand::TryRng;
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
 use super::RaftThreads;
@@ -94,7 +94,7 @@ impl RaftRandom {
                 let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
                 mixed ^ (mixed >> 31)
             }
-            None => openraft_rand::Rng::next_u64(&mut openraft_rand::rng()),
+            None => rand::Rng::next_u64(&mut rand::rng()),
         }
     }
 }

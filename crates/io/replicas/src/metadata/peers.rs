@@ -210,7 +210,7 @@ impl Peers {
             if !matches!(timeout_at(deadline, progress.changed()).await, Ok(Ok(()))) {
                 // The wait has timed out, so the Metadata request is answered although some leaders haven't replied.
                 if asker == Asker::New {
-                    for (_, sign) in self.noticed.lock().signs.iter_mut() {
+                    for sign in self.noticed.lock().signs.values_mut() {
                         sign.in_vain |= sign.heard < since;
                     }
                 }

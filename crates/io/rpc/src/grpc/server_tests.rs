@@ -50,7 +50,7 @@ async fn settings(client: &mut TcpStream) -> Vec<(u16, u32)> {
         let value = u32::from_be_bytes(bytes[2..6].try_into().unwrap());
         (u16::from_be_bytes([bytes[0], bytes[1]]), value)
     };
-    payload.chunks_exact(6).map(one).collect()
+    payload.as_chunks::<6>().0.iter().map(|entry| one(entry)).collect()
 }
 
 #[tokio::test]

@@ -39,17 +39,15 @@ impl AbortedTransaction {
             self.last_offset.0,
             self.last_stable_offset.0,
         ];
-        for (slot, field) in bytes[2..].chunks_exact_mut(8).zip(fields) {
-            slot.copy_from_slice(&field.to_be_bytes());
+        for (slot, field) in bytes[2..].as_chunks_mut::<8>().0.iter_mut().zip(fields) {
+            *slot = field.to_be_bytes();
         }
         bytes
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let (version, rest) = bytes.split_first_chunk::<2>()?;
-        let mut fields = rest
-            .chunks_exact(8)
-            .filter_map(|field| field.try_into().ok().map(i64::from_be_bytes));
+        let mut fields = rest.as_chunks::<8>().0.iter().copied().map(i64::from_be_bytes);
         if i16::from_be_bytes(*version) != 0 {
             return None;
         }
@@ -72,8 +70,8 @@ pub(crate) fn read(file_system: &dyn FileSystem, path: &Path) -> Result<Vec<Abor
 
 /// The entries in `content`, up to the first invalid one.
 pub(crate) fn decode(content: &[u8]) -> Vec<AbortedTransaction> {
-    let entries = content.chunks_exact(ENTRY_BYTES);
-    entries.map_while(AbortedTransaction::decode).collect()
+    let entries = content.as_chunks::<ENTRY_BYTES>().0.iter();
+    entries.map_while(|entry| AbortedTransaction::decode(entry)).collect()
 }
 
 /// The content of a `.txnindex` with these entries.

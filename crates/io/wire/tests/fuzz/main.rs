@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::thread;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use wire::served_apis;
 
 /// Each seed runs on its own thread.

@@ -277,8 +277,5 @@ fn check_writer(stored: &ShareState, write: &StateWrite) -> Result<(), ErrorCode
 }
 
 fn is_fencing() -> bool {
-    if bugs::is_planted(bugs::Bug::ShareStateNotFenced) {
-        return false;
-    }
-    true
+    !bugs::is_planted(bugs::Bug::ShareStateNotFenced)
 }

@@ -113,7 +113,7 @@ pub fn decode_snapshot(bytes: &[u8]) -> Result<Vec<ProducerEntry>, SnapshotError
         return Err(length());
     }
     let mut decoded: Vec<ProducerEntry> = Vec::new();
-    for raw in entries.chunks_exact(ENTRY_BYTES) {
+    for raw in entries.as_chunks::<ENTRY_BYTES>().0 {
         let row = decode_entry(raw).ok_or_else(length)?;
         match decoded.last_mut() {
             Some(entry) if is_same_producer(entry, &row) => entry.push_row(&row),

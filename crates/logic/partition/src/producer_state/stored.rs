@@ -48,7 +48,7 @@ impl StoredProducer {
     pub fn encode(&self, header: &mut StoredHeader, out: &mut Vec<u8>) {
         let mut entries = Vec::new();
         encode_entry(&mut entries, &self.entry);
-        for entry in entries.chunks_exact(ENTRY_BYTES) {
+        for entry in entries.as_chunks::<ENTRY_BYTES>().0 {
             let start = out.len();
             out.extend(entry);
             out.extend(self.seen.0.to_be_bytes());

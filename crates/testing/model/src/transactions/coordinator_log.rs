@@ -8,7 +8,7 @@ use coordinator::transaction::{
     TransactionMetadata, TransactionRequest, TransactionResponse, TransactionShard,
 };
 use coordinator::{CoordinatorRecord, CoordinatorShard, Reply, ReplyToken, ShardEffects, Wait};
-use rand::Rng;
+use rand::RngExt;
 use types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 
 use super::events::{Caller, Event, Events};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use coordinator::transaction::{MarkerJob, ProducerOperation};
 use partition::VerificationGuard;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use types::{ErrorCode, ProducerIdAndEpoch, TimestampMs, TopicPartition, TransactionVersion};
 
 /// The messages that may arrive a second time.

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use coordinator::transaction::{AddPartitions, EndTransaction, InitProducerId, ProducerOperation};
-use rand::Rng;
+use rand::RngExt;
 use types::TransactionVersion::{V1, V2};
 use types::{ErrorCode, PartitionIndex, ProducerIdAndEpoch, TopicName, TopicPartition, TransactionVersion};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use coordinator::CoordinatorShard;
-use rand::Rng;
+use rand::RngExt;
 use types::{TimestampMs, TopicPartition, TransactionVersion};
 
 use super::checks::{History, Stage};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use metadata::proto::{BalanceAction, BalanceCall, BalanceReply, BalanceStatus};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use types::BrokerId;
 use wire::OwnCall as _;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::Instant;
 use types::{ErrorCode, Offset};
 use wire::messages::join_group_request::JoinGroupRequestProtocol;

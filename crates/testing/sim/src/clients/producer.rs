@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use records::{BatchBuilder, Compression, NewRecord, RecordHeader};
 use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};

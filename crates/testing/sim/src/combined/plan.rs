@@ -1,7 +1,7 @@
 //! The features, faults and settings of a seed.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::fabric::NodeId;
 use crate::faults::FaultPlan;

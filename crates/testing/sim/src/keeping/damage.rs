@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use storage::{Checkpoint, FileSystem, OpenMode};
 use types::{BrokerId, TopicIdPartition};
@@ -143,7 +143,7 @@ impl World {
         let logs: Vec<_> = logs.collect::<Option<_>>()?;
         let mut common: Vec<_> = logs.first()?.batches().collect();
         common.retain(|batch| logs.iter().all(|log| log.batches().any(|other| other == *batch)));
-        let victims: Vec<_> = common.choose_multiple(&mut self.dice, replicas).collect();
+        let victims: Vec<_> = common.sample(&mut self.dice, replicas).collect();
         for ((node, log), victim) in keepers.into_iter().zip(&logs).zip(victims) {
             let piece = log.pieces.iter().find(|piece| piece.batch.as_ref() == Some(victim))?;
             self.damage(node, id, piece);

@@ -1,6 +1,6 @@
 //! A client that commits and fetches a group's offsets, so that damage in `__consumer_offsets` has a victim (GRP-1).
 
-use rand::Rng;
+use rand::RngExt;
 use types::TopicIdPartition;
 use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::offset_fetch_request::OffsetFetchRequestTopic;

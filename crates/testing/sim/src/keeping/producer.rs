@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use records::{BatchBuilder, Compression};
 use types::{ErrorCode, Offset, ProducerIdAndEpoch, TopicIdPartition};

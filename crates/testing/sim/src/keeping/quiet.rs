@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use rand::Rng;
+use rand::RngExt;
 use types::TopicIdPartition;
 
 use super::schedule::UNTIL_STARTED_MS;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use metadata::levels::Level;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use records::{BatchError, Tail, batches};
 use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicIdPartition};

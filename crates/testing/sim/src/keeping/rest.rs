@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use metadata::proto::{FindingKind, SkipDamageRequest};
-use rand::Rng;
+use rand::RngExt;
 use storage::FileSystem;
 use tokio::sync::oneshot;
 use types::{BrokerId, TopicId};

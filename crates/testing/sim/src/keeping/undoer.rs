@@ -7,7 +7,7 @@ use admin::topics::{Accepted, UndeleteOptions, Undeletion};
 use metadata::proto::kept_call::Call;
 use metadata::proto::{KeptCall, KeptReply, KeptTopic, PurgeTopicRequest};
 use metadata::record::uuid_bytes;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use types::{Offset, PartitionIndex, TopicId, TopicIdPartition};
 use wire::OwnCall as _;

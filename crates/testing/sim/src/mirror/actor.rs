@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use metadata::proto::{MirrorCall, MirrorReply};
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use records::{BatchBuilder, NewRecord, RecordHeader};
 use types::{ErrorCode, Offset, ProducerIdAndEpoch};
 use wire::OwnCall as _;

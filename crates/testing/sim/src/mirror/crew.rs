@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use rand::Rng;
+use rand::RngExt;
 use tokio::task::AbortHandle;
 use types::{ErrorCode, Offset};
 

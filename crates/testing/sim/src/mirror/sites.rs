@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use metadata::MetadataImage;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use types::{Offset, PartitionIndex, TopicIdPartition};
 
 use super::actor::{Actor, EXPECTED_WITH_UNDO};

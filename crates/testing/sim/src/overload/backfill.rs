@@ -41,7 +41,7 @@ impl Backfill {
         let take = |left: u64| left.checked_sub(BATCH_BYTES as u64);
         while self
             .left_bytes
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, take)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, take)
             .is_ok()
         {
             let answer = client.call(self.leader, 9, &request, ANSWER).await;

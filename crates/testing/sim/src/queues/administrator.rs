@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use types::{ErrorCode, Offset};
 use wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use rand::Rng;
+use rand::RngExt;
 use records::Record;
 use types::TopicIdPartition;
 

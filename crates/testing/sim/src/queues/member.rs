@@ -6,7 +6,7 @@ use std::convert::Infallible;
 
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use types::ErrorCode;
 use wire::messages::{GroupId, ShareGroupHeartbeatRequest, TopicName};
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use records::{Tail, batches};
 use types::{ErrorCode, Offset, Uuid};
 use wire::messages::share_fetch_response::PartitionData;

@@ -129,7 +129,7 @@ impl<'a> Story<'a> {
             };
             lineage = &lineage[..=age];
             if stored.state_epoch.is_none() {
-                self.taken_up = self.taken_up.or(Some(stored).filter(|_| era == Era::Altered));
+                self.taken_up = self.taken_up.or((era == Era::Altered).then_some(stored));
             } else if stored.state_epoch > state_epoch
                 // An alteration may create the state. No leader has read it then.
                 && (state_epoch.is_some() || stored.leader_epoch == LeaderEpoch::NONE)

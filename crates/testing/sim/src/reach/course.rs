@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use metadata::MetadataImage;
-use rand::Rng;
+use rand::RngExt;
 use types::BrokerId;
 
 use super::mishaps::{MISHAPS, Mishap};

@@ -1,6 +1,6 @@
 //! The faults of one run.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 
 use crate::fabric::{BROKER_PORT, CONTROLLER_PORT, NodeId};

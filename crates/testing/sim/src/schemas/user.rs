@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use broker::BrokerContext;
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use schema::framing::SchemaId;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! The phases of a run with a streams group: start, faults, and the settled group.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::ledger::{Ledger, SharedLedger};
 use super::{member, verdict};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use types::ErrorCode;
 use wire::messages::streams_group_heartbeat_response::TaskIds;
 use wire::messages::{GroupId, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bucket::Bucket;
 use metadata::PartitionRegistration;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use records::Batch;
 use tier::proto::Point;
 use types::{Offset, PartitionIndex, TopicIdPartition};

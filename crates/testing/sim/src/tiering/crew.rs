@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use types::{ErrorCode, Offset};
 
 use super::probes::Answers;

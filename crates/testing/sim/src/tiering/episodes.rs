@@ -1,7 +1,7 @@
 //! The episodes in which no record may be lost.
 
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use records::Batch;
 use types::Offset;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use config::RestoreChoice;
-use rand::Rng;
+use rand::RngExt;
 use tier::points::generation_of;
 use tier::proto::Point;
 use types::{BrokerId, LeaderEpoch, Offset, TimestampMs};

@@ -1,7 +1,7 @@
 //! The settings of a run with a bucket. Runs are short, so segments roll, go up and expire within a second.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::mirror;
 use crate::world::{Scenario, Workload};

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use records::BatchHeader;
 use types::{ErrorCode, LeaderEpoch, Offset};
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};

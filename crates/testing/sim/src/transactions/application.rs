@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use types::ErrorCode;
 

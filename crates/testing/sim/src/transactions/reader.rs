@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rand::Rng;
+use rand::RngExt;
 use records::{Tail, batches};
 use types::Offset;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};

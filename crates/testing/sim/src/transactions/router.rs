@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::MutexGuard;
-use rand::Rng;
+use rand::RngExt;
 use types::ErrorCode;
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::{FindCoordinatorRequest, MetadataRequest, TopicName};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bucket::Bucket;
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use storage::testing::{Operation, Step};
 use types::{BrokerId, TimestampMs};
 use wire::messages::ElectLeadersRequest;

@@ -1,6 +1,6 @@
 //! The plan of a run: a restore, a move, or both in either order.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

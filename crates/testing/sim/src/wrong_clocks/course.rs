@@ -1,6 +1,6 @@
 //! The phases of a run. In each round one clock is wrong, from a jump or from a boot, and then right again.
 
-use rand::Rng;
+use rand::RngExt;
 use types::{BrokerId, Offset, TopicIdPartition};
 
 use super::deposit::Deposit;

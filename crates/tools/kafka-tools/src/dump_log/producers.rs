@@ -14,7 +14,8 @@ use super::segment::optional_long;
 const ABORTED_TRANSACTION_BYTES: usize = 34;
 
 pub(super) fn dump_aborted(path: &Path, out: &mut impl Write) -> Result<()> {
-    for mut entry in fs::read(path)?.chunks_exact(ABORTED_TRANSACTION_BYTES) {
+    for entry in fs::read(path)?.as_chunks::<ABORTED_TRANSACTION_BYTES>().0 {
+        let mut entry = entry.as_slice();
         let version = entry.get_i16();
         ensure!(version == 0, "Unexpected aborted transaction version {version}");
         let [producer, first, last, stable] = std::array::from_fn(|_| entry.get_i64());

@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn unknown_properties_are_left_out_and_invalid_values_refused() {
         assert_eq!(applied("linger.ms", "7").unwrap().as_deref(), Some("7"));
-        assert_eq!(applied("max.poll.records", "7").unwrap(), None);
+        assert_eq!(applied("default.api.timeout.ms", "7").unwrap(), None);
         applied("linger.ms", "soon").unwrap_err();
         assert_eq!(applied("no.such.thing", "1").unwrap(), None);
         assert_eq!(applied("sasl.jaas.config", "x").unwrap(), None);

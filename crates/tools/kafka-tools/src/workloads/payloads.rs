@@ -2,7 +2,7 @@
 
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use regex::Regex;
 use terminal::output::write_line;
 

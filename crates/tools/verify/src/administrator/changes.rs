@@ -9,7 +9,7 @@ use admin::message_fields::topic_name;
 use admin::partitions::{alter_log_dirs, alter_reassignments, describe_log_dirs, list_reassignments};
 use admin::topics::{MIN_ISR, creatable_topic};
 use anyhow::{Context as _, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use types::ErrorCode;
 use wire::messages::create_partitions_request::CreatePartitionsTopic;

@@ -12,7 +12,7 @@ use anyhow::{Context as _, Result, anyhow};
 use history::Event;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use types::Uuid;
 
 use super::changes::Change;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use processes::DiskRole;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::fault::{Action, Cut, Damage, Fault, FaultKind, Harm, Roles, Step};
 use super::{host_faults, power_overlap};

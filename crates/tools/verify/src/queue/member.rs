@@ -12,7 +12,7 @@ use admin::message_fields::{group_id, str_bytes};
 use admin::share_consumer::{self, Ack, AckResult, AcquireMode, ShareConsumer, ShareOptions, ShareRecord};
 use anyhow::{Error, Result};
 use history::{AckOutcome, AckType, Delivery, Event, Property, QueueEvent, Receipt};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use records::BatchError;
 use terminal::program::runtime;

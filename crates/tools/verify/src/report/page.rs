@@ -137,7 +137,7 @@ fn latency(timeline: &Timeline) -> Vec<Curve> {
         class,
         name,
         values: buckets(timeline)
-            .map(|bucket| Some(us(bucket) as f64 / 1e3).filter(|_| bucket.latencies.count() > 0))
+            .map(|bucket| (bucket.latencies.count() > 0).then(|| us(bucket) as f64 / 1e3))
             .collect(),
     };
     vec![

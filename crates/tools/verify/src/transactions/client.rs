@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use history::{Decision, Event, Isolation, RecordId, TransactionEvent, TransactionId};
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::instance::Instance;
 use super::reader::{Reader, Received};

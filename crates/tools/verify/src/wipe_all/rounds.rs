@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use history::restore::RestoreEvent;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use terminal::cluster_state::ClusterState;
 use terminal::progress::Progress;
 use terminal::stop_signal::StopSignal;

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
 use rand::rngs::SmallRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use storage::{FileLock, FileSystem};
 use tokio::sync::watch;
 use types::{BrokerId, ClusterId, DirectoryId, Uuid, random_uuid};

@@ -156,7 +156,12 @@ impl Reader {
         // A short read leaves zeroes, which fail the checksum.
         let mut bytes = vec![0; count as usize * ROW_BYTES];
         self.file.read_at(&mut bytes, position).during("read", &self.path)?;
-        let rows: Option<_> = bytes.chunks_exact(ROW_BYTES).map(StoredProducer::decode).collect();
+        let rows: Option<_> = bytes
+            .as_chunks::<ROW_BYTES>()
+            .0
+            .iter()
+            .map(|row| StoredProducer::decode(row))
+            .collect();
         rows.ok_or_else(|| damaged(&self.path, position))
     }
 }

@@ -4,7 +4,7 @@ use types::{ErrorCode, TopicName};
 
 use super::cluster::TestCluster;
 use super::shell::{Shell, join};
-use crate::group::consumer::{ClusterView as _, decode_assignment};
+use crate::group::consumer::decode_assignment;
 use crate::group::record::Assignment;
 use crate::*;
 

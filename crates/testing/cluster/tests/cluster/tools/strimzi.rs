@@ -122,8 +122,8 @@ impl Pod {
     /// Starts the node. The lines in `more` win over those of [`SETTINGS`].
     fn start(&mut self, more: &str) {
         let mut settings = format!("{SETTINGS}{more}");
-        for at in 0..3 {
-            settings = settings.replace(&format!(":@{at}"), &format!(":{}", self.ports[at]));
+        for (at, port) in self.ports.iter().enumerate().take(3) {
+            settings = settings.replace(&format!(":@{at}"), &format!(":{port}"));
         }
         let home = self.home.path().display().to_string();
         self.write("custom-config/server.config", &settings.replace("@home", &home));

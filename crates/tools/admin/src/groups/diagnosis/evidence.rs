@@ -57,7 +57,7 @@ impl Row<'_> {
 
     /// For how long the offset has stood while its record was there.
     pub(super) fn stuck_ms(&self) -> Option<i64> {
-        Some(self.known.standing_ms?.min(self.known.age_ms?)).filter(|_| self.known.lag > 0)
+        (self.known.lag > 0).then_some(self.known.standing_ms?.min(self.known.age_ms?))
     }
 
     /// Whether the next record was already old at the last commit. Between commits, every group has a lag.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use records::{Batch, BatchBuilder, Compression, EndTransactionMarker, NewRecord, RecordHeader};
 use serde_json::Value;
 use types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
