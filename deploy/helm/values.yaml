@@ -52,8 +52,8 @@ upgradeCheck:
 # For `klamm quorum recover`. Running pods go on. Each pod that is deleted meanwhile returns with its volume, but starts no node.
 diagnosticMode: {enabled: false}
 
-# The protocols are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL. An empty one is SASL_PLAINTEXT if any value asks for TLS, SASL or ACLs,
-# and else PLAINTEXT. A listener that is reachable from outside Kubernetes must name its protocol.
+# The protocols are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL. An empty one is SASL_PLAINTEXT. `helm upgrade` keeps a cluster without
+# any login on PLAINTEXT, until a value asks for TLS, SASL or ACLs. A listener that is reachable from outside Kubernetes must name its protocol.
 # sslClientAuth is none, requested or required. Its default is none for SASL_SSL, and required for SSL between nodes.
 listeners:
   client: {name: CLIENT, containerPort: 9092, protocol: "", sslClientAuth: ""}
@@ -114,7 +114,7 @@ tls:
 
 # Only the nodes and the chart's jobs reach the controller and inter-broker ports.
 networkPolicy:
-  # "" means on if any value asks for TLS, SASL or ACLs, or if a value below is changed.
+  # "" means on, unless all listeners are PLAINTEXT and no value below is changed.
   enabled: ""
   # With false, the client, external and metrics ports are open only for the pods that the next four values select.
   allowExternal: true

@@ -24,12 +24,13 @@ class Application:
         if user:
             position = release.values["sasl"]["client"]["users"].index(user)
             self.settings |= {
-                "security.protocol": "SASL_SSL",
-                "ssl.ca.pem": release.secret("tls", "ca.crt"),
+                "security.protocol": "SASL_PLAINTEXT",
                 "sasl.mechanism": mechanism,
                 "sasl.username": user,
                 "sasl.password": release.secret("user-passwords", "client-passwords").split(",")[position],
             }
+            if "listeners" in release.values:
+                self.settings |= {"security.protocol": "SASL_SSL", "ssl.ca.pem": release.secret("tls", "ca.crt")}
 
     @contextmanager
     def writing(self, name: str, may_stall: bool = False) -> Iterator[None]:

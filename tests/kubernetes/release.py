@@ -33,6 +33,10 @@ def until(what: str, condition: Callable[[], object]) -> None:
         time.sleep(2)
 
 
+def without_login() -> dict[str, Any]:
+    return {"listeners": {kind: {"protocol": "PLAINTEXT"} for kind in ("client", "controller", "interbroker")}}
+
+
 def pod(index: int) -> str:
     return f"events-klamm-controller-{index}"
 
@@ -40,7 +44,7 @@ def pod(index: int) -> str:
 class Release:
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
-        self.values: dict[str, Any] = {}
+        self.values: dict[str, Any] = without_login()
         run("kubectl", "create", "namespace", namespace)
         run("kubectl", "label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
 

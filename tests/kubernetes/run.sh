@@ -18,7 +18,7 @@ if [ "${1:-}" = lint ]; then
 fi
 : "${KLAMM_BIN:?must be the binary under test}"
 [ -d /sys/fs/cgroup/memory ] || { echo "this test needs cgroup v1" >&2 && exit 1; }
-last_release=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.4)}
+last_release=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.5)}
 # Debian's docker client includes BuildKit. Another client without BuildKit may come first in the PATH.
 export PATH=$tools/conda/bin:$tools/debian/usr/bin:/usr/sbin:/usr/bin:$PATH DOCKER_BUILDKIT=1
 work=$(mktemp -d -p /var/tmp)
@@ -38,7 +38,7 @@ build_image() {
 
 mkdir "$work"/{new,old}
 cp -a deploy "$work/new"
-git archive a788d5ab0cf35197f7e98c0dc8c6a814232f8cbd deploy | tar -x -C "$work/old"
+git archive de4b2a6f1966a3c40d89c4969f3ebe3fe4f5be3a deploy | tar -x -C "$work/old"
 build_image new "$KLAMM_BIN"
 build_image old "$last_release"
 printf 'FROM debian:bookworm-slim\nENTRYPOINT ["sleep", "infinity"]\n' | docker build -q -t registry.example.org/pause:test -

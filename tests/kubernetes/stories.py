@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from application import Application
-from release import Release, pod, run, until
+from release import Release, pod, run, until, without_login
 from synced import SyncedRelease
 
 NODE = "198.18.0.1"
@@ -34,8 +34,15 @@ def evict_each(release: Release, app: Application) -> None:
 
 
 def restarts(release: Release) -> None:
+    # This is the chart's default.
+    release.values = {"sasl": {"client": {"users": ["user1"]}}}
     release.install()
-    app, before = Application(release), release.pods()
+    app, before = Application(release, "user1"), release.pods()
+    assert app.can_log_in()
+    stranger = Application(release, "user1")
+    stranger.settings["sasl.password"] = "guessed"
+    assert not stranger.can_log_in()
+    assert release.get("networkpolicies")["items"]
     with app.writing("rolling update"):
         release.apply(f"{RETENTION}=100")
         release.wait_until_healthy()
@@ -50,7 +57,7 @@ def restarts(release: Release) -> None:
 
 
 def refusals(release: Release) -> None:
-    release.values = {"broker": {"replicaCount": 1}}
+    release.values["broker"] = {"replicaCount": 1}
     release.install()
     for setting, reason in {
         f"{RETENTION}=7d": "log.retention.hours",
@@ -241,14 +248,16 @@ def security(release: Release) -> None:
 
 
 def upgrade(release: Release, user: str = "") -> None:
+    if not user:
+        release.values = {}
     release.install(version="old")
     app = Application(release, user)
     if user:
         release.values["sasl"]["client"]["users"] = [user]
-        if isinstance(release, SyncedRelease):
-            assert "user delete former" in release.refusal()
-            release.klamm("user delete former")
-    with app.writing("upgrade from 0.4"):
+    elif isinstance(release, SyncedRelease):
+        assert "needs protocol: PLAINTEXT" in release.refusal()
+        release.values = without_login()
+    with app.writing("upgrade from 0.5"):
         release.apply()
         release.wait_until_healthy()
     assert "former" not in release.klamm("user list")

@@ -9,6 +9,8 @@ kraft:
   clusterId: MkU3OEVBNTcwNTJENDM2Qg
 listeners:
   client: {protocol: PLAINTEXT}
+  controller: {protocol: PLAINTEXT}
+  interbroker: {protocol: PLAINTEXT}
   external: {protocol: PLAINTEXT}
 extraConfig: |
   num.partitions=2

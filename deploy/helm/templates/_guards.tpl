@@ -100,7 +100,8 @@ check_one_group "${restarting[@]}"
 {{- define "klamm.rollingGuards" -}}
 {{- $facts := last . }}{{ $values := (first .).Values }}{{ $state := (first .).Klamm }}
 stays controller/between-nodes {{ squote $state.betweenNodes }} ||
-  needs_full_restart "it changes the login between nodes from $(installed controller/between-nodes) to {{ $state.betweenNodes }}"
+  needs_full_restart "it changes the login between nodes from $(installed controller/between-nodes) to {{ $state.betweenNodes }}.
+The default is SASL_PLAINTEXT. A cluster without logins needs protocol: PLAINTEXT in listeners.client, .controller and .interbroker"
 {{- range $kind, $key := dict "interbroker" "inter.broker.listener.name" "controller" "controller.listener.names" }}
 has_line controller/server.properties '{{ $key }}={{ (index $values.listeners $kind).name }}' || needs_full_restart "it changes listeners.{{ $kind }}.name"
 {{- end }}

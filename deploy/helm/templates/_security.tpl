@@ -8,8 +8,14 @@
 {{- range list "controller" "broker" -}}
   {{- if include "klamm.lastValue" (list (include "klamm.givenSettings" (list $ .)) "authorizer.class.name") }}{{ $secured = true }}{{ end -}}
 {{- end -}}
+{{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace (print (include "klamm.name" .) "-controller")).data -}}
+{{- /* An upgrade keeps a cluster without any login as it is, because a login would lock its clients out. */ -}}
+{{- $staysOpen := and $installed (not $secured) (get (default dict $installed) "server.properties" | regexMatch `(?m)^listener\.security\.protocol\.map=.*:(SASL_|SSL)` | not) -}}
 {{- $protocols := dict -}}
-{{- range $kinds }}{{ $_ := set $protocols . ((index $values.listeners .).protocol | default (ternary "SASL_PLAINTEXT" "PLAINTEXT" $secured) | upper) }}{{ end -}}
+{{- range $kinds -}}
+  {{- $protocol := (index $values.listeners .).protocol | default (empty $staysOpen | ternary "SASL_PLAINTEXT" "PLAINTEXT") | upper -}}
+  {{- $_ := set $protocols . $protocol }}{{ $secured = or $secured (ne $protocol "PLAINTEXT") -}}
+{{- end -}}
 {{- $logins := dict }}{{ $between := list -}}
 {{- range $kind, $mechanism := dict "controller" $sasl.controllerMechanism "interbroker" $sasl.interBrokerMechanism -}}
   {{- $words := list $kind (get $protocols $kind) }}{{ $user := toString (index $sasl $kind).user -}}
@@ -33,7 +39,7 @@
   "logins" $logins "betweenNodes" (join ", " $between) "mechanisms" $mechanisms "hasUsers" $hasUsers "users" $users
   "scramIterations" 4271 "scramMechanisms" $scram "scramUsers" (empty $scram | ternary list $users)
   "hasZones" (or $values.brokerRackAwareness.enabled $values.brokerRackAssignment)
-  "installed" (lookup "v1" "ConfigMap" .Release.Namespace (print (include "klamm.name" .) "-controller")).data -}}
+  "installed" $installed -}}
   {{- $_ := set $state $key $value -}}
 {{- end -}}
 {{- end -}}
