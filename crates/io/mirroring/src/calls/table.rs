@@ -13,7 +13,7 @@ use crate::Mirrors;
 use crate::fetch::{find_cuts, truncate};
 use crate::refusal::Refusal;
 use crate::running::wait_for_metadata;
-use crate::sync::{copy_own_groups, lower_to_cuts};
+use crate::sync::{copy_own_groups, lower_to_cuts, moved_groups, own_moved_groups};
 
 /// Answers a call whose permission is checked. The future is boxed, because a call may ask this broker again.
 pub fn answer_call(
@@ -50,6 +50,7 @@ async fn answer(asked: &Asked<'_>, call: Call) -> Result<MirrorReply, Refusal> {
         Call::List(_) => describe::list(asked),
         Call::Describe(_) => describe::describe(asked).await,
         Call::Check(call) => check::check(asked, &call).await,
+        Call::MovedGroups(_) => Ok(moved_groups(asked).await),
         Call::Create(call) => configure::create(asked, &call).await,
         Call::Alter(call) => configure::alter(asked, &call).await,
         Call::Delete(_) => asked
@@ -69,6 +70,7 @@ async fn answer(asked: &Asked<'_>, call: Call) -> Result<MirrorReply, Refusal> {
             Ok(MirrorReply { findings, ..done() })
         }
         Call::SyncGroups(call) => copy_own_groups(asked, Some(&call)).await,
+        Call::OwnMovedGroups(_) => Ok(own_moved_groups(asked).await),
         Call::Room(_) => Ok(start::own_room(mirrors).await),
     }
 }

@@ -39,15 +39,21 @@ pub(crate) async fn compare_groups(asked: &Asked<'_>, only: &[String], demand: D
     if only.is_empty() && asked.selected().iter().all(|(_, state)| state.is_stopped()) {
         return (Vec::new(), 0);
     }
-    let (replies, mut findings) = asked
-        .ask_brokers(Call::SyncGroups(CheckMirror { groups: only.to_vec() }))
-        .await;
-    let (mut covered, mut fingerprint, is_explained) = (BTreeSet::new(), 0_u64, !findings.is_empty());
+    let (groups, mut findings) = all_shards(asked, Call::SyncGroups(CheckMirror { groups: only.to_vec() })).await;
+    relax_group_findings(&mut findings, demand);
+    (findings, groups.fingerprint)
+}
+
+/// Sends a call about groups to all brokers, and adds up their replies. A finding says if a shard is missing.
+pub(super) async fn all_shards(asked: &Asked<'_>, call: Call) -> (SyncedGroups, Vec<MirrorFinding>) {
+    let (replies, mut findings) = asked.ask_brokers(call).await;
+    let (mut covered, mut all, is_explained) = (BTreeSet::new(), SyncedGroups::default(), !findings.is_empty());
     let has_replies = !replies.is_empty();
     for reply in replies {
         let synced = reply.groups.unwrap_or_default();
         covered.extend(synced.shards);
-        fingerprint = fingerprint.wrapping_add(synced.fingerprint);
+        all.fingerprint = all.fingerprint.wrapping_add(synced.fingerprint);
+        all.moved.extend(synced.moved);
         findings.extend(reply.findings);
     }
     let count = asked
@@ -65,8 +71,7 @@ pub(crate) async fn compare_groups(asked: &Asked<'_>, only: &[String], demand: D
             "`klamm cluster describe` shows the brokers",
         ));
     }
-    relax_group_findings(&mut findings, demand);
-    (findings, fingerprint)
+    (all, findings)
 }
 
 /// Copies the offsets of the groups that this broker coordinates. Only a `check` finds all that is missing.
@@ -158,6 +163,7 @@ impl Round<'_> {
         Ok(SyncedGroups {
             shards: stored,
             fingerprint,
+            moved: Vec::new(),
         })
     }
 

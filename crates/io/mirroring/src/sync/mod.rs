@@ -3,6 +3,7 @@
 mod access;
 mod group_settings;
 mod groups;
+mod moved_groups;
 mod moving_groups;
 mod removed_offsets;
 mod rounds;
@@ -15,6 +16,7 @@ mod topics;
 pub(super) use access::{compare_access, copy_acls, find_fences, find_leftovers};
 pub(super) use group_settings::{compare_group_defaults, copy_group_settings};
 pub(super) use groups::{compare_groups, copy_own_groups};
+pub(super) use moved_groups::{moved_groups, own_moved_groups};
 pub(super) use moving_groups::check_move;
 pub(super) use rounds::run;
 pub(super) use schemas::check_schemas;

@@ -45,7 +45,7 @@ impl<'a> Surplus<'a> {
         let (answers, mut missing) = (join_all(calls).await, Vec::new());
         for (shard, answer) in std::mem::take(shards).into_iter().zip(answers) {
             if let Ok(held) = answer {
-                missing.extend(held.into_iter().filter(is_missing));
+                missing.extend(held.into_iter().filter(|held| !held.is_own && is_missing(held)));
                 shards.push(shard);
             }
         }
@@ -277,7 +277,7 @@ fn has_failed(status: &MirrorPartition) -> bool {
     problem.is_some_and(|problem| problem.severity() == MirrorSeverity::Blocking)
 }
 
-fn id_of(held: &HeldOffset) -> TopicIdPartition {
+pub(super) fn id_of(held: &HeldOffset) -> TopicIdPartition {
     TopicIdPartition {
         topic_id: held.topic.id,
         partition: held.partition.partition,

@@ -21,7 +21,7 @@ pub use client::{MirrorClient, MirrorError, is_passing, reply_in, request_for};
 pub use compare::{Compared, compare_records};
 pub use copied_topics::mirrors_by_topic;
 pub use copy_back::{CopiedBack, Further, ReturnedTopic, ReturningGroups, copy_back};
-pub use deletion::offsets_lost_with;
+pub use deletion::check_no_group_has_moved;
 pub use description::{MirrorStatus, PartitionStatus, State, TopicStatus, Totals, describe_mirrors};
 pub use findings::{Finding, FoldedFinding, Severity, check_of, findings_of, fold};
 pub use login::portable_security;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
-use admin::connection::{Cluster, Connection};
+use admin::connection::Cluster;
 use admin::error_advice::{Refusal, is_refused_with};
-use admin::mirrors::offsets_lost_with;
+use admin::mirrors::check_no_group_has_moved;
 use admin::rescue::aside_logs;
 use admin::topics::{DeletedTopic, Deletion, check_room, deleted_topics, deletion_warning, parse_topic_id};
 use admin::words::{join_ids, utc_text};
@@ -39,7 +39,10 @@ pub struct DeleteArgs {
     /// Delete or purge only the topic with this id, if several have had the name
     #[arg(long, allow_hyphen_values = true, value_parser = parse_topic_id)]
     id: Option<TopicId>,
-    /// Don't ask about a topic that is internal, mirrored or too large to keep, or before purging an existing one
+    /// Delete a mirrored topic although groups have committed offsets in it here
+    #[arg(long)]
+    accept_lost_offsets: bool,
+    /// Don't ask about a topic that is internal or too large to keep, or before purging an existing one
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -74,6 +77,9 @@ impl DeleteArgs {
                 Err(error) if error.is::<Refusal>() => failures.push(error.to_string()),
                 Err(error) => return Err(error),
             }
+        }
+        for deletion in deletions.iter().filter(|it| it.exists && !self.accept_lost_offsets) {
+            check_no_group_has_moved(&self.connection, &deletion.topic).await?;
         }
         let earlier = self.earlier_to_purge(&mut cluster, &deletions).await?;
         self.warn(&mut deletions, &earlier).await?;
@@ -118,7 +124,7 @@ impl DeleteArgs {
         Ok(earlier)
     }
 
-    /// Says what is lost with an internal, mirrored, large or purged topic.
+    /// Says what is lost with an internal, large or purged topic.
     /// Asks only on a terminal, so that scripts keep working.
     async fn warn(&self, deletions: &mut [Deletion], earlier: &[DeletedTopic]) -> Result<()> {
         if !self.purge && deletions.iter().any(|deletion| deletion.keep_ms > 0) {
@@ -132,7 +138,6 @@ impl DeleteArgs {
         }
         let names = Vec::from_iter(deletions.iter().filter(|it| it.exists).map(|it| it.topic.clone()));
         let mut warnings: Vec<String> = names.iter().filter_map(|name| deletion_warning(name)).collect();
-        warnings.extend(lost_offsets_warning(&self.connection, &names).await);
         warnings.extend(
             deletions
                 .iter()
@@ -233,18 +238,4 @@ impl DeleteArgs {
         }
         Ok(())
     }
-}
-
-/// A warning with the groups' offsets in those of `names` that a mirror copies. `None` if there are none.
-async fn lost_offsets_warning(connection: &Connection, names: &[String]) -> Option<String> {
-    let offsets = match offsets_lost_with(connection, names).await? {
-        Ok(rows) if rows.is_empty() => return None,
-        Ok(rows) => table(&["group", "partition", "offset"], rows),
-        Err(error) => format!("couldn't read the offsets: {error:#}"),
-    };
-    Some(format!(
-        "warning: the groups' offsets are deleted with a mirrored topic, and its new copy gets those of the source.\n\
-         Stop the groups that have moved here. After the copy, set their offsets with `klamm group reset-offsets`.\n\
-         {offsets}"
-    ))
 }

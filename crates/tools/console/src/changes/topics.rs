@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::error_advice::accepted;
+use admin::mirrors::check_no_group_has_moved;
 use admin::topics::{Deletion, TopicDescription, check_room, creatable_topic, deletion_warning, describe_one};
 use maud::{Markup, html};
 use terminal::pair::parse_config;
@@ -204,6 +205,10 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
     let readers = groups.and_then(|groups| Some(groups.of_topic(&name)?.groups));
     let deletion = Deletion::plan(&mut viewer.any_broker().await?, &name).await;
     let mut deletion = deletion.map_err(|error| refused(error, format!("Describe on topic {name}")))?;
+    let unmoved = check_no_group_has_moved(&viewer.connection, &name).await;
+    unmoved.map_err(|_| {
+        Hold::Invalid("Groups may have moved to this mirrored topic, and would lose their offsets. `klamm topic delete` shows how to keep them.".to_owned())
+    })?;
     let mut brokers = viewer.brokers().await?;
     check_room(&mut brokers, std::slice::from_mut(&mut deletion)).await;
     // While the dialog was open, the topic may have been created again, or the way back may have closed.

@@ -44,7 +44,7 @@ fn permitted(access: RequestAccess<'_>, call: Bytes) -> Result<MirrorCall, ApiEr
     let call =
         MirrorCall::decode(call).map_err(|_| ApiError::new(ErrorCode::InvalidRequest, "the call is malformed"))?;
     let operation = match call.call {
-        Some(Call::List(_) | Call::Describe(_) | Call::Check(_)) | None => Operation::Describe,
+        Some(Call::List(_) | Call::Describe(_) | Call::Check(_) | Call::MovedGroups(_)) | None => Operation::Describe,
         Some(
             Call::Create(_)
             | Call::Alter(_)
@@ -54,9 +54,14 @@ fn permitted(access: RequestAccess<'_>, call: Bytes) -> Result<MirrorCall, ApiEr
             | Call::Resume(_)
             | Call::Stop(_),
         ) => Operation::Alter,
-        Some(Call::Status(_) | Call::FindCuts(_) | Call::Truncate(_) | Call::SyncGroups(_) | Call::Room(_)) => {
-            Operation::ClusterAction
-        }
+        Some(
+            Call::Status(_)
+            | Call::FindCuts(_)
+            | Call::Truncate(_)
+            | Call::SyncGroups(_)
+            | Call::Room(_)
+            | Call::OwnMovedGroups(_),
+        ) => Operation::ClusterAction,
     };
     let checked = access.check(operation, Resource::CLUSTER);
     checked.map(|()| call).map_err(|_| denied(ResourceType::Cluster))

@@ -98,7 +98,7 @@ fn a_group_moves_only_with_all_its_topics_and_without_the_offsets_of_a_trial() {
     new.refuses("mirror copy-back old", "--further rewind");
     new.commit("billing", ORDERS, 3);
     new.refuses(check, "a higher offset");
-    new.says("topic delete payments", "payments:0");
+    new.run("topic delete payments");
     new.catch_up();
 
     new.says(STOP, "a higher offset");
@@ -106,4 +106,31 @@ fn a_group_moves_only_with_all_its_topics_and_without_the_offsets_of_a_trial() {
     new.refuses("mirror check old --group misspelt", "no such group");
     old.commit("late", ORDERS, 1);
     new.refuses("mirror check old --group late", "whose copy has stopped");
+}
+
+#[test]
+fn a_mirrored_topic_is_not_deleted_under_a_group_that_has_moved() {
+    let (old, new) = two_sites(&nodes(1));
+    old.write(ORDERS, "a b c");
+    for group in ["copied", "moved"] {
+        old.commit(group, ORDERS, 1);
+    }
+    new.run("mirror start old --wait");
+    new.catch_up();
+    new.run("topic delete orders");
+    new.comes_to_have(ORDERS, "0:a 1:b 2:c");
+    new.catch_up();
+
+    new.commit("moved", ORDERS, 2);
+    new.commit("only-here", ORDERS, 3);
+    let refusal = new.refuses(
+        "topic delete orders --yes",
+        "reset-offsets moved --topic orders:0 --to-offset 2",
+    );
+    assert!(
+        refusal.contains("only-here") && !refusal.contains("reset-offsets copied"),
+        "{refusal}"
+    );
+    assert_eq!(new.committed("moved", ORDERS), 2);
+    new.run("topic delete orders --accept-lost-offsets");
 }

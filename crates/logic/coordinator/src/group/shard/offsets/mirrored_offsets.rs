@@ -123,7 +123,7 @@ impl CoordinatorResponse for LowerOffsetsResponse {
     }
 }
 
-/// A group's offset in a mirrored partition, unless a consumer has committed it since the mirror's start.
+/// A group's offset in a mirrored partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeldOffset {
     /// The group.
@@ -138,6 +138,8 @@ pub struct HeldOffset {
     pub is_share: bool,
     /// Whether it is a copy that ends with the source's offset.
     pub is_removable: bool,
+    /// Whether a consumer has committed it here since the mirror's start.
+    pub is_own: bool,
 }
 
 /// The offsets of one shard. Those of one group follow each other.
@@ -230,7 +232,7 @@ impl GroupShard {
         effects
     }
 
-    /// Lists the offsets that the source should have, too.
+    /// Lists the offsets in mirrored topics.
     pub fn held_offsets(&self, token: ReplyToken, cluster: &dyn ClusterView) -> GroupEffects {
         let mut all = Vec::new();
         for (id, group) in self.groups.iter() {
@@ -247,6 +249,7 @@ impl GroupShard {
                 topic,
                 is_share: share.is_some(),
                 is_removable: is_copy && !has_moved,
+                is_own: false,
             };
             for (name, partitions) in self.offsets.get(id).into_iter().flatten() {
                 let Some(topic) = cluster.mirrored_topic(name) else {
@@ -256,8 +259,10 @@ impl GroupShard {
                     let author = Author::of(offset, topic);
                     let is_valid =
                         offset.offset >= Offset::ZERO && !is_of_deleted_topic(name, offset.topic_id, cluster);
-                    (is_valid && author != Author::Client)
-                        .then(|| held(name, *index, offset.offset, topic, author == Author::Mirror))
+                    is_valid.then(|| HeldOffset {
+                        is_own: author == Author::Client,
+                        ..held(name, *index, offset.offset, topic, author == Author::Mirror)
+                    })
                 }));
             }
             for (topic_id, listed) in share.into_iter().flat_map(|group| &group.topics.initialized) {
