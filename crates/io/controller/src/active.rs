@@ -9,7 +9,7 @@ use std::time::Duration;
 use config::QuotaConfig;
 use metadata::control::{ConfigRules, ControlDefaults};
 use metadata::proto::control_request::Request;
-use metadata::proto::{BootstrapRequest, FeatureLevel};
+use metadata::proto::{BootstrapRequest, FeatureLevel, NewGenerationRequest};
 use tokio::time::Instant;
 use types::{BrokerId, Clock};
 
@@ -66,10 +66,13 @@ impl Controller {
         let mut leadership = self.quorum.leadership();
         let mut acting: Option<(u64, tokio::task::JoinHandle<()>)> = None;
         let mut before: Option<BrokerId> = None;
+        // A copy that has followed a leader has joined a running cluster. One that leads first may be a clone of a cluster.
+        let mut may_be_clone = self.quorum.has_started_as_copy();
         loop {
             let current = leadership.borrow_and_update().clone();
             let other = current.leader.as_ref().map(|(leader, _)| *leader);
             before = other.filter(|leader| *leader != self.identity.node_id()).or(before);
+            may_be_clone &= before.is_none();
             let term = current.active.then_some(current.term);
             if acting.as_ref().map(|(term, _)| *term) != term {
                 if let Some((_, task)) = acting.take() {
@@ -82,7 +85,8 @@ impl Controller {
                     // Pass the previous active controller's node id to `act`. If that controller has stopped
                     // responding, the broker on the same node is probably dead, too.
                     let deposed = before.take();
-                    acting = Some((term, tokio::spawn(Arc::clone(&self).act(term, deposed))));
+                    let work = Arc::clone(&self).act(term, deposed, std::mem::take(&mut may_be_clone));
+                    acting = Some((term, tokio::spawn(work)));
                 }
             }
             if leadership.changed().await.is_err() {
@@ -92,10 +96,15 @@ impl Controller {
     }
 
     /// Acts as the active controller for one term. `before` is the previous active controller.
-    async fn act(self: Arc<Self>, term: u64, before: Option<BrokerId>) {
+    async fn act(self: Arc<Self>, term: u64, before: Option<BrokerId>, may_be_clone: bool) {
         let heard = |node| Instant::now().checked_sub(self.quorum.last_contact(node)?);
         let deposed = before.and_then(|node| Some((node, heard(node)?)));
         self.sessions.begin_term(deposed);
+        if may_be_clone && self.image().bucket().is_some() {
+            tracing::warn!("the cluster has started from copied disks, so it begins a new generation in the bucket");
+            // No broker can upload before it has registered and caught up, which comes after this record.
+            let _ = self.submit(Request::NewGeneration(NewGenerationRequest {})).await;
+        }
         self.restore().await;
         self.bootstrap().await;
         let image = self.image();
@@ -111,6 +120,7 @@ impl Controller {
             self.remove_expired_tokens(),
             self.forget_expired_topics(),
             self.grow_internal_topics(),
+            self.elect_uncleanly(),
             self.balance()
         );
     }

@@ -5,12 +5,14 @@
 //!
 //! LAST-2: an operator's unclean election compares the reports of the active replicas, so that it loses as little as possible.
 //! It is refused for a partition while a running broker's log can't be compared: a second try costs less than lost records.
+//! An election by `unclean.leader.election.enable` waits just as long, and then does without the missing reports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use metadata::control::{has_enough_reports, leaderless_of};
+use metadata::control::{awaiting_unclean_election, has_enough_reports, leaderless_of};
 use metadata::levels::{Level, Release};
+use metadata::proto::control_request::Request;
 use metadata::proto::{ElectLastKnownRequest, ElectLeadersRequest, LastKnownItem, LogEndReport, ReplicaLogEnd};
 use metadata::{BrokerRegistration, MetadataImage};
 use parking_lot::Mutex;
@@ -100,22 +102,42 @@ impl LogEnds {
 }
 
 impl Controller {
-    /// The reports for an unclean election (LAST-2). A partition that has only just lost its leader has none yet, and
-    /// neither has a new active controller, so this waits for a few heartbeats.
+    /// Runs the unclean elections that topics allow, until the term ends.
+    pub(crate) async fn elect_uncleanly(&self) {
+        loop {
+            tokio::time::sleep(self.config.heartbeat_interval).await;
+            let ids = awaiting_unclean_election(&self.image(), &self.config.defaults);
+            if ids.is_empty() {
+                continue;
+            }
+            let mut partitions = self.wait_for_reports(|_| ids.clone()).await;
+            partitions.iter_mut().for_each(|item| item.awaited_broker_ids.clear());
+            let _ = self
+                .submit(Request::ElectUncleanly(ElectLastKnownRequest { partitions }))
+                .await;
+        }
+    }
+
+    /// The reports for an operator's unclean election (LAST-2).
     pub(crate) async fn log_ends_for(&self, election: &ElectLeadersRequest) -> Vec<LastKnownItem> {
+        self.wait_for_reports(|image| leaderless_of(image, election)).await
+    }
+
+    /// A partition that has only just lost its leader has no reports yet, and neither has a new active controller. So this
+    /// waits for a few heartbeats.
+    async fn wait_for_reports(&self, ids_in: impl Fn(&MetadataImage) -> Vec<TopicIdPartition>) -> Vec<LastKnownItem> {
         for _ in 0..PATIENCE {
-            let items = self.reported_so_far(election);
+            let items = self.reported_so_far(ids_in(&self.image()));
             if items.iter().all(|item| item.awaited_broker_ids.is_empty()) {
                 return items;
             }
             tokio::time::sleep(self.config.heartbeat_interval).await;
         }
-        self.reported_so_far(election)
+        self.reported_so_far(ids_in(&self.image()))
     }
 
-    pub(crate) fn reported_so_far(&self, election: &ElectLeadersRequest) -> Vec<LastKnownItem> {
+    pub(crate) fn reported_so_far(&self, ids: Vec<TopicIdPartition>) -> Vec<LastKnownItem> {
         let image = self.image();
-        let ids = leaderless_of(&image, election);
         let running = self.running_brokers(&image);
         let mut reports = self.log_ends.0.lock();
         reports.forget_outdated(&image);

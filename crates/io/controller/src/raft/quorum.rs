@@ -99,6 +99,11 @@ impl MetadataQuorum {
         self.inner.node.applied.images.subscribe()
     }
 
+    /// Whether the metadata log directory was a copy when this process started.
+    pub(crate) fn has_started_as_copy(&self) -> bool {
+        self.inner.node.has_started_as_copy.load(Ordering::Acquire)
+    }
+
     /// The applied batches after `offset`, for the metadata stream. `None` if they aren't in memory any more, or if no
     /// batch starts at `offset`. In that case the broker needs a snapshot of the whole metadata image.
     #[must_use]

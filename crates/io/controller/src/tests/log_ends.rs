@@ -80,7 +80,7 @@ async fn an_unclean_election_awaits_a_broker_that_is_starting_until_it_is_stoppe
     let session = lone.register(3).await;
     report(&lone, id, 1);
     report(&lone, id, 2);
-    let items = lone.controller.reported_so_far(&election());
+    let items = lone.controller.reported_so_far(vec![id]);
     assert_eq!(items[0].awaited_broker_ids, [3]);
 
     drop(session);
@@ -99,5 +99,5 @@ async fn reports_from_before_the_last_leader_do_not_count() {
 
     let image = lone.controller.image();
     assert_eq!(image.partition(id).unwrap().leader, None);
-    assert_eq!(lone.controller.reported_so_far(&election())[0].reports, []);
+    assert_eq!(lone.controller.reported_so_far(vec![id])[0].reports, []);
 }

@@ -61,7 +61,7 @@ pub use partitions::alter_partition::{AlterPartitionError, alter_partition};
 pub use partitions::alter_partition_reassignments::{ReassignmentError, alter_partition_reassignments};
 pub use partitions::change_report::{ChangeKind, ChangeReport};
 pub use partitions::elect_last_known::{elect_last_known, has_enough_reports, is_waiting_for_reports};
-pub use partitions::elect_leaders::{ElectLeadersError, elect_leaders, leaderless_of};
+pub use partitions::elect_leaders::{ElectLeadersError, awaiting_unclean_election, elect_leaders, leaderless_of};
 pub use partitions::log_comparison::REPORTED_EPOCHS;
 pub use partitions::rebalance_leaders::rebalance_leaders;
 pub use partitions::store_deletions::must_store_deletion;

@@ -5,7 +5,9 @@ use types::ErrorCode;
 use super::balance::{balance, balancer_step, report_load};
 use super::events::report_events;
 use super::mirrors::{change_mirror, renew_mirror_epochs};
+use super::partitions::elect_leaders::elect_uncleanly;
 use super::partitions::store_deletions::store_deletions;
+use super::partitions::tier_mark::new_generation;
 use super::restore::restore;
 use super::schema_ids::store_schema_id;
 use super::security::{
@@ -110,6 +112,8 @@ requests! {
     RebalanceLeaders from Controller: rebalance_leaders(image, request, context),
     BalancerStep from Controller: balancer_step(image, request, context),
     ExpireKeptTopics from Controller: expire_kept_topics(image, request),
+    ElectUncleanly from Controller: elect_uncleanly(image, request, context),
+    NewGeneration from Controller: new_generation(image, request, context),
     GrowInternalTopics from Controller: grow_internal_topics(image, request, context),
     RemoveExpiredTokens from Controller: remove_expired_tokens(image, request, context.now),
 }

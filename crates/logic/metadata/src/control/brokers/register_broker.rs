@@ -15,6 +15,7 @@ use crate::control::balance::new_broker_record;
 use crate::control::configs::tiered_topics;
 use crate::control::partitions::min_isr_change::adopt_brokers_value;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::partitions::tier_mark::next_generation;
 use crate::control::schema_ids::unknown_ids_record;
 use crate::control::topics::kept_topics::unclean_records;
 use crate::control::{ControlContext, Decision};
@@ -107,11 +108,8 @@ pub fn register_broker(
         is_unclean && (is_doubtful(image, request) || !has_synced(request, kept))
     }));
     // The lost metadata may have had marks. Their objects stay, because no sweeper deletes in an ancestor (promise KEEP).
-    if let Some(mut state) = image.bucket().filter(|_| request.has_seen_lost_metadata).cloned() {
-        state
-            .ancestors
-            .push(std::mem::replace(&mut state.generation, context.new_generation()));
-        records.push(state.into());
+    if request.has_seen_lost_metadata {
+        records.extend(next_generation(image, context));
     }
     let epoch = image
         .offset()

@@ -153,6 +153,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         },
         Request::ElectLeaders(_) => "a client has requested an election".to_owned(),
         Request::ElectLastKnown(_) => "the replicas have reported their logs".to_owned(),
+        Request::ElectUncleanly(_) => "unclean.leader.election.enable is true".to_owned(),
         Request::RebalanceLeaders(_) => "the preferred leader is in sync".to_owned(),
         Request::AlterPartitionReassignments(_) => "a client has changed a reassignment".to_owned(),
         Request::AlterConfigs(_) => "a client has changed a configuration".to_owned(),
@@ -163,6 +164,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         Request::StoreDeletions(_) => "a client has deleted records".to_owned(),
         // These requests change no existing partition.
         Request::CreateTopics(_)
+        | Request::NewGeneration(_)
         | Request::DeleteTopics(_)
         | Request::CreatePartitions(_)
         | Request::AlterClientQuotas(_)

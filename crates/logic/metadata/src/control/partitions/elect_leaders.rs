@@ -1,5 +1,5 @@
 //! Runs the leader elections that an operator requests (KIP-460): preferred elections, or unclean ones for partitions
-//! without eligible replicas.
+//! without eligible replicas. `unclean.leader.election.enable` is a standing request for the unclean ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,9 +8,12 @@ use types::{PartitionIndex, TopicIdPartition};
 
 use crate::control::partitions::elect_last_known::{best_reported, elect_chosen};
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
-use crate::control::{ControlContext, Decision, after};
+use crate::control::{ControlContext, ControlDefaults, Decision, after};
 use crate::image::MetadataImage;
-use crate::proto::{ElectLeadersRequest, ElectLeadersResponse, ElectLeadersResult, LastKnownItem, MetadataRecord};
+use crate::proto::{
+    ElectLastKnownRequest, ElectLastKnownResponse, ElectLeadersRequest, ElectLeadersResponse, ElectLeadersResult,
+    LastKnownItem, MetadataRecord,
+};
 
 /// Why a partition got no new leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -74,6 +77,42 @@ pub fn elect_leaders(
         records,
         response: ElectLeadersResponse { partitions },
     }
+}
+
+/// The partitions without a leader whose topics allow an unclean election, and that have a replica to elect.
+#[must_use]
+pub fn awaiting_unclean_election(image: &MetadataImage, defaults: &ControlDefaults) -> Vec<TopicIdPartition> {
+    let leaderless = image.leaderless_partitions();
+    leaderless
+        .filter(|id| awaits_unclean_election(image, *id, defaults))
+        .collect()
+}
+
+fn awaits_unclean_election(image: &MetadataImage, id: TopicIdPartition, defaults: &ControlDefaults) -> bool {
+    PartitionChangeBuilder::new(Liveness::of(image), id, defaults)
+        .is_some_and(|builder| builder.allows_unclean && builder.first_available().is_some())
+}
+
+/// Elects the best of the reported logs, where the topic still allows that.
+pub(in crate::control) fn elect_uncleanly(
+    image: &MetadataImage,
+    request: &ElectLastKnownRequest,
+    context: &ControlContext<'_>,
+) -> Decision<ElectLastKnownResponse> {
+    let mut decision = Decision::unchanged(ElectLastKnownResponse::default());
+    for item in &request.partitions {
+        if let Some(id) = item
+            .partition
+            .as_ref()
+            .and_then(|id| TopicIdPartition::try_from(id).ok())
+            && awaits_unclean_election(image, id, context.defaults)
+            && let Ok(record) = elect(image, id, true, Some(item), context)
+        {
+            decision.records.push(record);
+            decision.response.elected.push(id.into());
+        }
+    }
+    decision
 }
 
 /// The requested partitions that have no leader.

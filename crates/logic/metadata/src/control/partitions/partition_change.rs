@@ -84,6 +84,8 @@ pub(crate) struct PartitionChangeBuilder<'a> {
     liveness: Liveness<'a>,
     min_isr: MinIsr,
     election: Election,
+    /// The topic's `unclean.leader.election.enable`. It never elects here, because that needs the replicas' logs.
+    pub(super) allows_unclean: bool,
     unclean: Option<UncleanReplica>,
     deleted: Option<DeletedRecords>,
     recovered: bool,
@@ -100,13 +102,14 @@ impl<'a> PartitionChangeBuilder<'a> {
         let image = liveness.image();
         let topic = image.topic_by_id(id.topic_id)?;
         let partition = topic.partition(id.partition)?;
-        let unclean = image.unclean_leader_election(&topic.name, defaults.unclean_leader_election_enable);
+        let allows_unclean = image.unclean_leader_election(&topic.name, defaults.unclean_leader_election_enable);
         Some(Self {
             id,
             partition,
             liveness,
             min_isr: image.min_insync_replicas(&topic.name),
-            election: if unclean { Election::Unclean } else { Election::Online },
+            election: Election::Online,
+            allows_unclean,
             unclean: None,
             deleted: None,
             recovered: false,

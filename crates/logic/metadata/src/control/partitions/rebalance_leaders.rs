@@ -18,8 +18,6 @@ pub fn rebalance_leaders(
 ) -> Decision<RebalanceLeadersResponse> {
     let max_moves = usize::try_from(request.max_moves).unwrap_or(usize::MAX);
     let leaderless = image.leaderless_partitions().filter_map(|id| {
-        // The election is retried, because unclean elections may have been enabled for the topic since the last
-        // attempt.
         let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
         builder.build()
     });

@@ -11,7 +11,10 @@ use crate::control::decision::check_broker_epoch;
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::levels::Level;
-use crate::proto::{BucketState, ChangeBucketRequest, ChangeBucketResponse, MarkProposal, TierMark};
+use crate::proto::{
+    BucketState, ChangeBucketRequest, ChangeBucketResponse, MarkProposal, MetadataRecord, NewGenerationRequest,
+    NewGenerationResponse, TierMark,
+};
 use crate::record::partition_from;
 
 /// Commits the proposed marks, and chooses the generation if the cluster has none.
@@ -44,6 +47,31 @@ pub fn change_bucket(
         decision.records.extend(mark.map(Into::into));
     }
     Ok(decision)
+}
+
+/// Begins a new generation for a cluster that has started from copied disks.
+///
+/// The original may still use the old one. No cluster writes or deletes in an ancestor, so the copy can't harm it.
+pub(in crate::control) fn new_generation(
+    image: &MetadataImage,
+    _: &NewGenerationRequest,
+    context: &mut ControlContext<'_>,
+) -> Decision<NewGenerationResponse> {
+    Decision {
+        records: Vec::from_iter(next_generation(image, context)),
+        response: NewGenerationResponse {},
+    }
+}
+
+/// The record that makes the current generation an ancestor of a new one. `None` if the cluster has none.
+pub(in crate::control) fn next_generation(
+    image: &MetadataImage,
+    context: &mut ControlContext<'_>,
+) -> Option<MetadataRecord> {
+    let mut state = image.bucket()?.clone();
+    let former = std::mem::replace(&mut state.generation, context.new_generation());
+    state.ancestors.push(former);
+    Some(state.into())
 }
 
 fn next_mark(image: &MetadataImage, leader: BrokerId, proposal: &MarkProposal) -> Option<TierMark> {

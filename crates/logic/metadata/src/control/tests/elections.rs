@@ -6,6 +6,7 @@ use super::cluster::Cluster;
 use crate::image::LeaderRecovery;
 use crate::levels::Level;
 use crate::proto::ConfigResourceType;
+use crate::proto::control_request::Request;
 
 /// `comparisons` has the elections of later levels.
 fn three_brokers_of_level_5() -> Cluster {
@@ -132,16 +133,30 @@ fn an_unclean_election_prefers_a_disk_with_room_only_among_equal_logs() {
 }
 
 #[test]
-fn a_topic_that_allows_unclean_elections_gets_a_leader_automatically() {
-    let mut cluster = Cluster::with_brokers(2, 1);
-    let id = cluster.topic("t", &[1, 2]);
-    cluster.fence(2);
-    cluster.fence(1);
-    cluster.start(2, false);
+fn a_topic_that_allows_unclean_elections_gets_the_best_log_as_its_leader() {
+    let mut cluster = Cluster::with_brokers(3, 1);
+    let id = cluster.topic("t", &[1, 2, 3]);
+    for broker in [2, 3, 1] {
+        cluster.fence(broker);
+    }
     let key = "unclean.leader.election.enable";
-    cluster.set_config(ConfigResourceType::Topic, "t", key, Some("true"));
-    assert_eq!(cluster.rebalance(), 1);
-    assert_eq!(cluster.state(id), (2, vec![2], vec![], vec![]));
+    let elect = |cluster: &mut Cluster, allowed| {
+        cluster.set_config(ConfigResourceType::Topic, "t", key, Some(allowed));
+        assert_eq!(
+            (cluster.rebalance(), cluster.state(id).0),
+            (0, -1),
+            "no log was compared"
+        );
+        let partitions = cluster.log_ends(id, &[(2, 0, 10), (3, 0, 12)]);
+        cluster.request(Request::ElectUncleanly(crate::proto::ElectLastKnownRequest {
+            partitions,
+        }));
+        cluster.state(id)
+    };
+    cluster.start(2, false);
+    cluster.start(3, false);
+    assert_eq!(elect(&mut cluster, "false").0, -1);
+    assert_eq!(elect(&mut cluster, "true"), (3, vec![3], vec![], vec![]));
 }
 
 #[test]

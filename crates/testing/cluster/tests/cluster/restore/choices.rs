@@ -103,6 +103,26 @@ fn a_smaller_test_copy_of_a_chosen_time_runs_beside_the_original() {
 }
 
 #[test]
+fn a_clone_of_the_disks_writes_to_a_generation_of_its_own() {
+    let backup = Backup::new();
+    let mut site = Site(backup.behind(nodes(3)).start().unwrap());
+    site.run("topic create orders");
+    site.write(ORDERS, "apple");
+    let (_, original) = backup.next_point();
+    site.0.kill9_all().unwrap();
+    site.0.start_all().unwrap();
+    assert_eq!(backup.next_point().1, original, "a restart is no clone");
+
+    site.0.kill9_all().unwrap();
+    for node in site.0.nodes() {
+        node.copy().and_then(|()| node.restore()).unwrap();
+    }
+    site.0.start_all().unwrap();
+    assert_ne!(backup.next_point().1, original);
+    site.comes_to_have(ORDERS, "0:apple");
+}
+
+#[test]
 fn an_empty_start_with_a_wrong_prefix_is_refused_or_shown() {
     let (backup, typo) = (Backup::new(), Backup::new());
     let mut site = Site(backup.behind(nodes(1)).start().unwrap());
