@@ -397,6 +397,7 @@ mod tests {
                 ("KLAMM_DEFAULT_HTTP_LISTENER", "127.0.0.1:9644"),
                 ("KAFKA_PROCESS_ROLES", "broker"),
                 ("KAFKA_NODE_ID", "1"),
+                ("KAFKA_LOG_DIRS", "/data"),
                 ("KAFKA_CONTROLLER_QUORUM_VOTERS", "2@c:1"),
                 ("KAFKA_CONTROLLER_LISTENER_NAMES", "C"),
                 ("KAFKA_SUPER_USERS", "User:ANONYMOUS"),

@@ -103,7 +103,7 @@ mod tests {
     /// Binds all listeners of a node, in order.
     async fn bound(listeners: &str) -> Vec<TcpListener> {
         let file = format!(
-            "process.roles=broker\nnode.id=1\ncontroller.quorum.bootstrap.servers=c:1\ncontroller.listener.names=C\n\
+            "process.roles=broker\nnode.id=1\nlog.dirs=/a\ncontroller.quorum.bootstrap.servers=c:1\ncontroller.listener.names=C\n\
              listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,C:PLAINTEXT\ninter.broker.listener.name=A\n\
              advertised.listeners=A://localhost:1\nlisteners={listeners}\n"
         );

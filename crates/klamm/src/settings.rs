@@ -198,7 +198,8 @@ mod tests {
 
     #[test]
     fn the_file_moves_or_closes_the_images_http_port() {
-        let node = "process.roles=broker\nnode.id=1\ncontroller.quorum.voters=2@c:1\ncontroller.listener.names=C";
+        let node =
+            "process.roles=broker\nnode.id=1\nlog.dirs=/a\ncontroller.quorum.voters=2@c:1\ncontroller.listener.names=C";
         for (line, expected) in [
             ("", Some(9644)),
             ("klamm.http.listener=:7", Some(7)),
@@ -225,6 +226,7 @@ mod tests {
             ("KLAMM_CLUSTER_SECRET", "loses"),
             ("KAFKA_PROCESS_ROLES", "broker"),
             ("KAFKA_NODE_ID", "1"),
+            ("KAFKA_LOG_DIRS", "/data"),
             ("KAFKA_CONTROLLER_QUORUM_VOTERS", "2@c:1"),
             ("KAFKA_CONTROLLER_LISTENER_NAMES", "C"),
         ];

@@ -18,6 +18,7 @@ use crate::{Images, NodeSecurity};
 
 const SETTINGS: &str = "node.id=1
 process.roles=broker,controller
+log.dirs=/data
 controller.quorum.voters=1@localhost:2
 listeners=B://localhost:1,C://localhost:2
 listener.security.protocol.map=B:PLAINTEXT,C:SSL

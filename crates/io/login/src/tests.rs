@@ -27,6 +27,7 @@ const NOW_MS: i64 = 1_000;
 const HOUR: Duration = Duration::from_secs(3_600);
 const SETTINGS: &str = "node.id=1
 process.roles=broker,controller
+log.dirs=/data
 controller.quorum.voters=1@localhost:2
 listeners=B://localhost:1,C://localhost:2
 listener.security.protocol.map=B:SASL_PLAINTEXT,C:SASL_PLAINTEXT

@@ -75,7 +75,7 @@ mod tests {
 
     fn advertised(lines: &str) -> Vec<String> {
         let text = format!(
-            "process.roles=controller\nnode.id=1\nlisteners=OLD://:1,NEW://0.0.0.0:2\ncontroller.listener.names=NEW,OLD\n{lines}"
+            "process.roles=controller\nnode.id=1\nlog.dirs=/a\nlisteners=OLD://:1,NEW://0.0.0.0:2\ncontroller.listener.names=NEW,OLD\n{lines}"
         );
         let (config, _) = ServerConfig::from_properties(&Properties::parse(&text)).unwrap();
         let listeners = controller_listeners(&config, "machine").into_iter();

@@ -163,6 +163,7 @@ fn in_place_of_zookeeper_a_broker_logs_in_to_its_controller_as_its_own_user() {
 
     let confluent = format!(
         "{TLS} KAFKA_SSL_KEYSTORE_FILENAME=a.jks KAFKA_SSL_KEYSTORE_PASSWORD=b KAFKA_ZOOKEEPER_CONNECT=z:1 \
+         KAFKA_SSL_TRUSTSTORE_LOCATION=/t.jks \
          KAFKA_LISTENER_NAME_SSL_SSL_CLIENT_AUTH=required KAFKA_AUTHORIZER_CLASS_NAME=kafka.security.authorizer.AclAuthorizer"
     );
     let config = security(&confluent, &[]);

@@ -13,6 +13,7 @@ use types::{Clock, TimestampMs};
 
 const SETTINGS: &str = "node.id=1
 process.roles=broker,controller
+log.dirs=/data
 controller.quorum.voters=1@localhost:2
 listeners=B://localhost:1,C://localhost:2
 listener.security.protocol.map=B:PLAINTEXT,C:SASL_PLAINTEXT

@@ -152,7 +152,7 @@ mod tests {
     use crate::Properties;
     use crate::security::Store;
 
-    const NODE: &str = "process.roles=broker\nnode.id=1\ncontroller.quorum.bootstrap.servers=c:1\n\
+    const NODE: &str = "process.roles=broker\nnode.id=1\nlog.dirs=/a\ncontroller.quorum.bootstrap.servers=c:1\n\
         controller.listener.names=C\ninter.broker.listener.name=B\nlisteners=A://a:1,B://a:2\n\
         listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,C:PLAINTEXT\nklamm.http.listener=:3\n";
     const SECURED: &str = "listener.security.protocol.map=A:SASL_SSL,B:PLAINTEXT,C:PLAINTEXT\n\

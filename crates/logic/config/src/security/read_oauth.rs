@@ -76,8 +76,13 @@ fn is_waived(view: &mut View<'_, '_>, key: &str, waiver: &str, effect: &str) -> 
 }
 
 fn jwks(view: &mut View<'_, '_>, jaas: &Jaas, url: Setting<&str>) -> JwksConfig {
-    let issuer_risk = "tokens of every issuer that uses these keys are accepted";
-    is_waived(view, ISSUER, "sasl.oauthbearer.allow.unverified.issuer", issuer_risk);
+    let waiver = "sasl.oauthbearer.allow.unverified.issuer";
+    if !view.get(waiver, Reader::boolean) && view.given(ISSUER).is_none() {
+        let risk = format!(
+            "without it, tokens of every issuer that uses these keys are accepted. To allow that, set {waiver}=true"
+        );
+        view.reader.missing(ISSUER, risk);
+    }
     let (waiver, effect) = (
         "sasl.oauthbearer.allow.unverified.audience",
         "only tokens without an audience are accepted",

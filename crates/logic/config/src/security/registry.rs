@@ -102,7 +102,7 @@ mod tests {
     /// Reads a node whose listener A has this protocol. B, the inter-broker listener, is open.
     fn read(listener: &str, protocol: &str, more: &str) -> Result<(String, String), String> {
         let properties = Properties::parse(&format!(
-            "process.roles=broker\nnode.id=1\ncontroller.quorum.bootstrap.servers=c:1\ncontroller.listener.names=C\n\
+            "process.roles=broker\nnode.id=1\nlog.dirs=/a\ncontroller.quorum.bootstrap.servers=c:1\ncontroller.listener.names=C\n\
              inter.broker.listener.name=B\nlisteners=B://a:2,A://a:1\nsasl.enabled.mechanisms=SCRAM-SHA-256\n\
              listener.security.protocol.map=A:{protocol},B:PLAINTEXT,C:PLAINTEXT\nssl.keystore.location=/a.pem\n\
              listener.name.a.scram-sha-256.sasl.jaas.config=\

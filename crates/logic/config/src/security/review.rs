@@ -100,8 +100,13 @@ fn warn_of_listener(reader: &mut Reader<'_>, name: &str, listener: &ListenerSecu
         refuse_empty_truststore(reader, name);
     }
     if tls.client_auth != ClientAuth::None && tls.truststore.is_none() {
-        let message = format!("it isn't set, so the listener {name} accepts client certificates of all public CAs");
-        reader.doubtful("ssl.truststore.location", message);
+        let risk = format!("the listener {name} accepts client certificates of all public CAs");
+        // With SASL, the login names the user.
+        if listener.mechanisms.is_empty() {
+            reader.missing("ssl.truststore.location", format!("without it, {risk}"));
+        } else {
+            reader.doubtful("ssl.truststore.location", format!("it isn't set, so {risk}"));
+        }
     }
 }
 

@@ -44,7 +44,7 @@ impl ServerConfig {
         self.warn(reader);
         self.warn_of_other_listeners(reader);
         warn_of_overruled(reader);
-        self.warn_of_default_directory(reader);
+        self.check_directory_is_chosen(reader);
         let (least, replicas) = (
             reader.int("min.insync.replicas"),
             reader.int("default.replication.factor"),
@@ -125,16 +125,16 @@ impl ServerConfig {
         }
     }
 
-    /// Warns if the logs are in the default directory. It is under `/tmp`, which many systems clear.
-    fn warn_of_default_directory(&self, reader: &mut Reader<'_>) {
+    /// Refuses Kafka's default directory. It is under `/tmp`, which many systems clear.
+    fn check_directory_is_chosen(&self, reader: &mut Reader<'_>) {
         let is_used = self.roles.broker || reader.given("metadata.log.dir").is_none();
         let is_given = ["log.dirs", "log.dir"].iter().any(|key| reader.given(key).is_some());
         if let Some(directory) = self.log_dirs.first().filter(|_| is_used && !is_given) {
             let message = format!(
-                "it isn't set, and the system may delete the data in the default {}: set a permanent directory",
+                "a permanent directory for the data. If this node has run without it, its data is in {}",
                 directory.display()
             );
-            reader.doubtful("log.dirs", message);
+            reader.missing("log.dirs", message);
         }
     }
 

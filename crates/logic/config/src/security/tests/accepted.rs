@@ -7,7 +7,6 @@ fn a_node_starts_and_names_what_it_does_differently() {
     let table = "
         IN:SSL | ssl.endpoint.identification.algorithm=none | host names are checked
         OUT:SASL_SSL | sasl.enabled.mechanisms=SCRAM-SHA-256,NTLM | NTLM isn't supported
-        OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & sasl.oauthbearer.jwks.endpoint.url=https://a/keys | every issuer
         OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & sasl.oauthbearer.jwks.endpoint.url=https://a/keys | without an audience
         OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & \
             listener.name.out.oauthbearer.sasl.jaas.config=<oauth> unsecuredValidatorRequiredScope=a; | as any user
@@ -16,14 +15,18 @@ fn a_node_starts_and_names_what_it_does_differently() {
         IN:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & sasl.mechanism.inter.broker.protocol=OAUTHBEARER & \
             sasl.oauthbearer.jwks.endpoint.url=https://a/keys & sasl.oauthbearer.token.endpoint.url=file:///token & \
             sasl.oauthbearer.assertion.algorithm=ES256 | assertions aren't supported";
-    check_messages(true, table);
+    check_messages(
+        true,
+        &table.replace("/keys", "/keys & sasl.oauthbearer.expected.issuer=a"),
+    );
 }
 
 #[test]
 fn tolerated_tls_settings_keep_their_protection() {
     let lines = format!(
         "{KEYSTORE}ssl.endpoint.identification.algorithm=none\nssl.truststore.type=PKCS11\n\
-         listener.name.c.ssl.client.auth=Requested"
+         listener.name.c.ssl.client.auth=Requested\nlistener.name.c.ssl.truststore.certificates={PEM}\n\
+         listener.name.c.ssl.truststore.type=PEM"
     );
     let config = node("OUT:SSL,IN:SSL,C:SSL", &lines).security;
     assert!(!config.to_brokers.tls.unwrap().skips_host_check);

@@ -117,7 +117,7 @@ fn a_listeners_own_value_wins_even_if_it_is_empty() {
         "{KEYSTORE}ssl.client.auth=required\nsasl.enabled.mechanisms=SCRAM-SHA-512\nconnections.max.reauth.ms=9\n\
          listener.name.out.scram-sha-512.connections.max.reauth.ms=7\nlistener.name.in.ssl.keystore.location=\n\
          listener.name.in.ssl.keystore.key={PEM}\nlistener.name.in.ssl.keystore.certificate.chain={PEM}\n\
-         listener.name.in.ssl.endpoint.identification.algorithm="
+         listener.name.in.ssl.endpoint.identification.algorithm=\nssl.truststore.location=/t"
     );
     let config = node("OUT:SASL_SSL,IN:SSL", &lines).security;
     let [outer, inner] = ["OUT", "IN"].map(|name| config.listeners[name].tls.clone().unwrap());
@@ -211,6 +211,7 @@ fn each_mistake_names_its_key() {
         OUT:SSL | ssl.keystore.location= | ssl.keystore.location: the listener OUT
         OUT:SSL | ssl.client.auth=required & ssl.truststore.location= | its truststore can't be empty
         OUT:SSL | ssl.client.auth=requested & ssl.truststore.location=/t & listener.name.out.ssl.truststore.location= | be empty
+        OUT:SSL | ssl.client.auth=required | all public CAs
         OUT:SSL | ssl.keystore.type=PKCS11 | ssl.keystore.type: must be
         OUT:SSL | ssl.keystore.key=-----BEGIN X----- & MIIgeheim/+ & -----END X----- | ssl.keystore.key: expected PEM
         OUT:SSL | ssl.truststore.location=/t & ssl.truststore.certificates=-----END X | is set, too
@@ -226,8 +227,7 @@ fn each_mistake_names_its_key() {
         OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER | unsecuredLoginStringClaim_sub
         OUT:SASL_SSL | sasl.enabled.mechanisms=GSSAPI,GSSAPI,NTLM | NTLM isn't supported
         OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & sasl.oauthbearer.jwks.endpoint.url=https://a | allowed.urls
-        OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & sasl.oauthbearer.jwks.endpoint.url=https://a/keys & \
-            sasl.oauthbearer.allow.unverified.issuer=false | expected.issuer
+        OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & sasl.oauthbearer.jwks.endpoint.url=https://a/keys | every issuer
         C:SASL_SSL | sasl.enabled.mechanisms=SCRAM-SHA-256 | sasl.mechanism.controller.protocol: the default
         C:SASL_SSL | sasl.enabled.mechanisms=SCRAM-SHA-256 & sasl.mechanism.controller.protocol=SCRAM-SHA-256 | username=
         C:SASL_SSL | sasl.enabled.mechanisms=SCRAM-SHA-256 & sasl.mechanism.controller.protocol=PLAIN & \
@@ -245,7 +245,6 @@ fn gaps_that_kafka_allows_cause_warnings() {
     let table = "
         OUT:SSL | a.b=c | authorizer.class.name: it isn't set
         OUT:SSL | a.b=c | the listener IN can act as a node
-        OUT:SSL | ssl.client.auth=required | all public CAs
         OUT:SSL | listener.name.OUT.ssl.client.auth=required | must be in lower case
         OUT:SSL | <acls>super.users=User:ANONYMOUS | every client of the listener OUT
         OUT:SSL | <acls>super.users=User:a,User:b | matches no user
