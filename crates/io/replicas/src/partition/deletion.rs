@@ -245,7 +245,7 @@ impl Partition {
     pub fn note_retention_point(&self) {
         let now = self.shared.clock.time().agreed;
         let mut state = self.lock();
-        let point = state.log.retention_point(now, state.high_watermark());
+        let point = state.log.retention_point(now, state.retention_limit());
         state.retention.confirmed(&self.shared.confirmation);
         state.retention.noted = Some((Instant::now(), point));
     }

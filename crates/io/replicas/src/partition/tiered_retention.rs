@@ -105,11 +105,21 @@ impl Partition {
             ages.run().inspect_err(|error| self.report_fault(error))?;
         }
         let state = self.lock();
-        Ok(state.log.expired_end(limits, now, state.high_watermark()))
+        Ok(state.log.expired_end(limits, now, state.retention_limit()))
     }
 }
 
 impl State {
+    /// The offset below which retention may delete. It spares open transactions, which would otherwise commit with records
+    /// missing. A hanging one must not keep a disk full.
+    pub(super) fn retention_limit(&self) -> Offset {
+        if self.health.is_full() {
+            self.high_watermark()
+        } else {
+            self.log.last_stable_offset(self.high_watermark())
+        }
+    }
+
     fn drop_limit(&self, mark: &TierMark) -> Offset {
         drop_limit(
             mark,

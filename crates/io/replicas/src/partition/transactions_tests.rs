@@ -208,3 +208,23 @@ async fn sequences_from_before_an_undelete_prove_neither_a_retry_nor_the_order()
         [Ok(2), Ok(2), Ok(3)]
     );
 }
+
+#[tokio::test]
+async fn retention_spares_an_open_transaction() {
+    let leader = Leader::new(V1).await;
+    let expire = || {
+        leader.partition.note_retention_point();
+        leader.lone.shared.confirmation.confirm(tokio::time::Instant::now());
+        leader.partition.apply_retention().unwrap();
+        leader.partition.status().log_start_offset
+    };
+    let mut settings = (*leader.partition.settings()).clone();
+    Arc::make_mut(&mut settings.log).segment_bytes = 1;
+    leader.partition.apply_settings(settings);
+    // The records are from 1970.
+    leader.send(0, 0).unwrap();
+    leader.send(0, 1).unwrap();
+    assert_eq!(expire(), Offset(0));
+    leader.abort(0).unwrap();
+    assert!(expire() >= Offset(2));
+}
