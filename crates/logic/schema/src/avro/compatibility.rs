@@ -81,10 +81,7 @@ impl<'a> Walk<'a> {
             (Kind::Record, Kind::Record) | (Kind::Enum, Kind::Enum) | (Kind::Fixed(_), Kind::Fixed(_)) => {
                 self.names_match(reader, writer) && self.named_reads(reader_id, writer_id)
             }
-            (to, from) if to == from || promotes(from, to) => {
-                self.compare_meanings(reader, writer);
-                true
-            }
+            (to, from) if to == from || promotes(from, to) => self.compare_meanings(reader, writer),
             _ => self.mismatch(reader, writer),
         };
         self.depth -= 1;
@@ -171,8 +168,8 @@ impl<'a> Walk<'a> {
         self.answers.insert(pair, true);
         self.steps += STEPS_OF_A_PAIR;
         let (reader, writer) = (&self.readers[reader_id], &self.writers[writer_id]);
-        self.compare_meanings(reader, writer);
         let answer = match (reader.kind, writer.kind) {
+            _ if !self.compare_meanings(reader, writer) => false,
             (Kind::Fixed(to), Kind::Fixed(from)) if to != from => self.fail("FIXED_SIZE_MISMATCH", || {
                 [
                     format!("the reader's {reader} has {to} bytes, and the writer's {from}"),
@@ -239,29 +236,38 @@ impl<'a> Walk<'a> {
         answer
     }
 
-    fn compare_meanings(&mut self, reader: &Type, writer: &Type) {
-        let is_kept = match (reader.logical, writer.logical) {
+    /// Another scale or unit multiplies each value, so it is a break. Avro for Java accepts it.
+    fn compare_meanings(&mut self, reader: &Type, writer: &Type) -> bool {
+        let (is_kept, is_scaled) = match (reader.logical, writer.logical) {
             (Some(Logical::Decimal(to)), Some(Logical::Decimal(from))) => {
-                to.scale == from.scale && to.precision >= from.precision
+                (to.precision >= from.precision, to.scale != from.scale)
             }
-            (to, from) => to == from,
+            (Some(Logical::Time(to, to_unit)), Some(Logical::Time(from, from_unit))) => {
+                (to == from, to_unit != from_unit)
+            }
+            (to, from) => (to == from, false),
         };
-        if !is_kept {
-            let meaning = |of: &Type| {
-                of.logical
-                    .map_or_else(|| format!("plain {}", of.kind.word()), |logical| logical.to_string())
-            };
-            self.warn("LOGICAL_TYPE_CHANGED", || {
-                [
-                    format!(
-                        "the reader takes the writer's {} for {}, without a conversion",
-                        meaning(writer),
-                        meaning(reader)
-                    ),
-                    "keep the logical type, and add a field with a default for the other one".into(),
-                ]
-            });
+        let meaning = |of: &Type| {
+            of.logical
+                .map_or_else(|| format!("plain {}", of.kind.word()), |logical| logical.to_string())
+        };
+        let texts = || {
+            [
+                format!(
+                    "the reader takes the writer's {} for {}, without a conversion",
+                    meaning(writer),
+                    meaning(reader)
+                ),
+                "keep the logical type, and add a field with a default for the other one".into(),
+            ]
+        };
+        if is_scaled {
+            return self.fail("SCALE_CHANGED", texts);
         }
+        if !is_kept {
+            self.warn("LOGICAL_TYPE_CHANGED", texts);
+        }
+        true
     }
 
     /// Notes a break with its problem and advice, and returns the answer `false`.

@@ -65,15 +65,26 @@ fn a_break_names_its_field() {
 }
 
 #[test]
-fn another_namespace_scale_or_unit_is_compatible_with_a_warning() {
+fn another_scale_or_unit_is_incompatible() {
+    let millis = format!("['null',{}]", logical("long", "timestamp-millis"));
+    for (reader, writer) in [
+        (decimal(9, 3), decimal(9, 2)),
+        (millis, logical("long", "timestamp-micros")),
+    ] {
+        assert_eq!(summary(&compare(&reader, &writer).breaks), "R.f SCALE_CHANGED");
+    }
+}
+
+#[test]
+fn another_namespace_or_logical_type_is_compatible_with_a_warning() {
     let millis = logical("long", "timestamp-millis");
     for (reader, writer, warnings) in [
         (record("a.S", &[]), record("b.S", &[]), "R.f NAMESPACE_CHANGED"),
-        (decimal(9, 3), decimal(9, 2), "R.f LOGICAL_TYPE_CHANGED"),
+        (decimal(8, 2), decimal(9, 2), "R.f LOGICAL_TYPE_CHANGED"),
         (decimal(12, 2), decimal(9, 2), ""),
         (
             format!("['null',{millis}]"),
-            logical("long", "timestamp-micros"),
+            logical("long", "local-timestamp-millis"),
             "R.f LOGICAL_TYPE_CHANGED",
         ),
         (format!("['double',{millis}]"), millis, ""),

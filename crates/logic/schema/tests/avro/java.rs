@@ -30,7 +30,12 @@ fn texts_and_verdicts_equal_those_of_java() {
         });
         let [Ok(reader), Ok(writer)] = schemas else { continue };
         let breaks = reader.can_read(&*writer).breaks;
-        assert_eq!(breaks.is_empty(), pair["compatible"], "{line} {breaks:?}");
+        // Java doesn't compare scales and units.
+        let is_scaled = breaks.iter().any(|finding| finding.kind == "SCALE_CHANGED");
+        assert!(
+            is_scaled || breaks.is_empty() == pair["compatible"],
+            "{line} {breaks:?}"
+        );
         assert!(breaks.iter().all(|finding| finding.kind != "LIMIT_EXCEEDED"), "{line}");
         verdicts += 1;
         compatible += u32::from(breaks.is_empty());
