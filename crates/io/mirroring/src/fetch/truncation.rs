@@ -170,7 +170,10 @@ async fn compacted_beyond(mirrors: &Mirrors, partition: &Partition, offset: Offs
         blocking(
             format!("partition {topic}-{index}"),
             text,
-            format!("after `klamm topic delete {topic}`, the mirror copies it again"),
+            format!(
+                "after {}, the mirror copies it again",
+                mirror::finding::deletion(topic.as_str(), Some(partition.id().topic_id))
+            ),
         )
     })
 }

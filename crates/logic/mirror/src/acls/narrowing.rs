@@ -1,11 +1,11 @@
-//! Keeps a wildcard or a prefix of the source from opening this cluster's own topics.
+//! Keeps a wildcard, a prefix or an administrator of the source from opening this cluster's own topics.
 
 use std::collections::BTreeSet;
 
-use access::{Acl, PatternType, Permission, ResourceType};
+use access::{Acl, Operation, PatternType, Permission, ResourceType};
 use metadata::proto::MirrorFinding;
 
-use super::local::{LocalAcls, prefix, subject};
+use super::local::{LocalAcls, is_about, prefix, subject};
 use crate::finding::note;
 
 impl LocalAcls<'_> {
@@ -20,6 +20,17 @@ impl LocalAcls<'_> {
                 narrowed.insert(acl.clone());
                 continue;
             };
+            if acl.resource_type == ResourceType::Cluster {
+                findings.extend((!self.own.contains(&acl)).then(|| {
+                    let text = format!("it isn't copied, because it would give control of this cluster's topic {own}");
+                    note(
+                        subject(acl),
+                        text,
+                        "if its user should administer this cluster, create it with `klamm acl allow`",
+                    )
+                }));
+                continue;
+            }
             narrowed.extend(self.topics_of(acl).map(|(name, _)| Acl {
                 pattern_type: PatternType::Literal,
                 resource_name: name.to_owned(),
@@ -40,11 +51,19 @@ impl LocalAcls<'_> {
 
     /// Internal topics don't count, because every cluster has them.
     fn own_topic_under(&self, acl: &Acl) -> Option<&str> {
-        let is_allow = acl.resource_type == ResourceType::Topic && acl.permission == Permission::Allow;
-        prefix(acl).filter(|_| is_allow)?;
-        let own = self
-            .covered_by(acl)
-            .find(|(name, state)| state.is_none() && !name.starts_with("__"));
+        let is_own = |(name, state): &(&str, Option<_>)| state.is_none() && !name.starts_with("__");
+        // With these, a user can create ACLs, or lower the retention of all topics.
+        let administers = [Operation::Alter, Operation::AlterConfigs]
+            .into_iter()
+            .any(|operation| is_about(acl, operation));
+        let own = match acl.resource_type {
+            _ if acl.permission != Permission::Allow => None,
+            ResourceType::Topic if prefix(acl).is_some() => self.covered_by(acl).find(is_own),
+            ResourceType::Cluster if administers => {
+                self.topics.iter().map(|(name, state)| (*name, *state)).find(is_own)
+            }
+            _ => None,
+        };
         own.map(|(name, _)| name)
     }
 }

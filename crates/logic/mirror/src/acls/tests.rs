@@ -279,3 +279,20 @@ fn a_wildcard_opens_only_mirrored_topics_while_this_cluster_has_its_own() {
         expected(&[], &[])
     );
 }
+
+#[test]
+fn the_sources_administrators_get_no_control_of_this_clusters_own_topics() {
+    let describe = "ALLOW eve DESCRIBE CLUSTER kafka-cluster";
+    for operation in ["ALTER", "ALTER_CONFIGS", "ALL"] {
+        let control = format!("ALLOW eve {operation} CLUSTER kafka-cluster");
+        let created = |lacks_native| {
+            let here = Here {
+                lacks_native,
+                ..Here::default()
+            };
+            here.changes(&[describe, &control]).created
+        };
+        assert_eq!(created(false), acls::<Vec<_>>(&[describe]));
+        assert_eq!(created(true).len(), 2);
+    }
+}
