@@ -22,6 +22,8 @@ const DEFAULT_BYTES: i64 = 1_000_000;
 const BYTES_MAX: i64 = 1_000_000_000;
 /// The limit if the topic's is unknown. A broker closes the connection for a request of over 100 MiB.
 const UNKNOWN_BYTES: i64 = 100_000_000;
+/// What a topic that the first record creates is assumed to get.
+const DEFAULT_RETENTION_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
 const GIVE_KEYS: &str = "give -k SEPARATOR or --fixed-key KEY, or the field key in JSON";
 
 /// The default stands for a topic whose settings are unknown. The broker then decides alone.
@@ -47,6 +49,10 @@ impl TopicRules {
                     note(&format!(
                         "note: topic {name} is new: the first record creates it, if the cluster allows that"
                     ));
+                    return Ok(Self {
+                        kept_since: Some(now_ms()? - DEFAULT_RETENTION_MS),
+                        ..Self::default()
+                    });
                 }
                 Ok(Self::default())
             }
@@ -83,7 +89,7 @@ impl TopicRules {
         }
     }
 
-    /// Refuses a record that would fail its whole batch, or that would be deleted because of a mistaken timestamp.
+    /// Refuses a record that would fail its whole batch, or that would be deleted because of its timestamp.
     pub(super) fn check(&self, record: &Record) -> Result<()> {
         ensure!(
             record.key.is_some() || self.is_compacted != Some(true),
@@ -96,7 +102,12 @@ impl TopicRules {
         if let Some(why) = time.doubt.as_ref().filter(|_| is_expired) {
             bail!("timestamp: {why}");
         }
-        if is_expired || (time.doubt.is_some() && self.is_compacted.is_none()) {
+        ensure!(
+            !is_expired,
+            "retention would delete a record with the timestamp {} at once: first give the topic a longer retention.ms, or leave the timestamp out",
+            utc_text(time.ms)
+        );
+        if time.doubt.is_some() && self.is_compacted.is_none() {
             static WARNING: Once = Once::new();
             WARNING.call_once(|| {
                 let time = utc_text(time.ms);

@@ -107,7 +107,7 @@ fn produce_follows_the_rules_of_the_topic() {
     );
     user.hears("produce table x", 1, "compacted, so each record needs a key");
     user.hears("produce lrage x", 0, "topic lrage is new");
-    for (time, code, text) in [("10", 1, "no unit"), ("\"2001-01-01\"", 0, "retention.ms may delete")] {
+    for (time, code, text) in [("10", 1, "no unit"), ("\"2001-01-01\"", 1, "a longer retention.ms")] {
         user.hears(
             &format!(r#"produce large -i json {{"value":"","timestamp":{time}}}"#),
             code,
