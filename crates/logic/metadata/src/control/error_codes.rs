@@ -116,7 +116,7 @@ impl DeleteTopicError {
         match self {
             Self::UnknownName => ErrorCode::UnknownTopicOrPartition,
             Self::UnknownId => ErrorCode::UnknownTopicId,
-            Self::Registry => ErrorCode::PolicyViolation,
+            Self::Registry | Self::Coordinators => ErrorCode::PolicyViolation,
             Self::Invalid(_) => ErrorCode::InvalidRequest,
             Self::QuotaUsedUp(_) => ErrorCode::ThrottlingQuotaExceeded,
         }

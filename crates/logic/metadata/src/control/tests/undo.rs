@@ -154,8 +154,6 @@ fn an_explicit_delay_limits_the_time_and_internal_topics_are_not_kept() {
         let (mut cluster, _) = with_topic();
         assert_eq!(cluster.set_config(kind, name, key, Some(value)), ErrorCode::None);
         assert_eq!(cluster.delete("t").map(|kept| kept.deadline_ms), deadline);
-        cluster.topic("__consumer_offsets", &[1]);
-        assert_eq!(cluster.delete("__consumer_offsets"), None);
     }
 }
 

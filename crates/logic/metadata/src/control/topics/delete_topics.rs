@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use thiserror::Error;
 use types::TopicId;
 
+use super::coordinator_topics::is_coordinator_topic;
 use super::kept_topics::entry_of;
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
 use crate::image::{MetadataImage, TopicImage};
@@ -28,6 +29,11 @@ pub enum DeleteTopicError {
     /// The topic is the schema registry's.
     #[error("{}", PROTECTED)]
     Registry,
+    /// A pattern such as `.*` matches these topics by accident, and their deletion can't be undone.
+    #[error(
+        "this internal topic holds the state of all groups or transactions; to erase that, run `klamm topic delete NAME --purge`"
+    )]
+    Coordinators,
     /// The client has exceeded its `controller_mutation_rate` quota.
     #[error(transparent)]
     QuotaUsedUp(#[from] QuotaUsedUp),
@@ -56,6 +62,9 @@ pub fn delete_topics(
             }
             if is_registrys(image, topic.name.as_str()) {
                 return Err(DeleteTopicError::Registry);
+            }
+            if is_coordinator_topic(topic.name.as_str()) {
+                return Err(DeleteTopicError::Coordinators);
             }
             context.charge(image, usize::try_from(topic.partition_count()).unwrap_or(0))?;
             Ok(())

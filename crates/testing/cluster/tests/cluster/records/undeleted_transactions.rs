@@ -99,7 +99,8 @@ fn a_lost_outcome_is_named_and_hangs_nowhere() {
     site.commit("job", ORDERS, 0);
     let producer = site.begin(("other", 0), "output");
     send_offset(&site, &producer, 1);
-    site.run("topic delete other __transaction_state --yes");
+    site.run("topic delete other");
+    site.run("topic delete __transaction_state --purge --yes");
     site.begin(ORDERS, "next").commit_transaction(PATIENCE).unwrap();
     site.refuses("topic undelete other --accept-loss", "from offset 0 is open");
     site.run("topic undelete other --accept-open-transactions");

@@ -157,6 +157,9 @@ fn internal_topics_are_marked(cluster: &Cluster) {
     );
     let [list, _] = run(cluster, "topic list --exclude-internal", 0);
     assert_eq!(list, "TOPIC  PARTITIONS  REPLICAS\nt      1           1\n");
-    assert!(run(cluster, "topic delete __consumer_offsets", 0)[1].contains("lose their committed offsets"));
-    assert!(run(cluster, "kafka-topics --delete --topic __trans.*", 0)[1].contains("internal topic"));
+    for line in ["topic delete __consumer_offsets", "kafka-topics --delete --topic __.*"] {
+        assert!(run(cluster, line, 1).concat().contains("--purge"), "{line}");
+    }
+    assert_eq!(run(cluster, "topic list", 0)[0].matches("__").count(), 2);
+    assert!(run(cluster, "topic delete __consumer_offsets --purge", 0)[1].contains("lose their committed offsets"));
 }

@@ -88,7 +88,7 @@ fn a_transaction_that_its_coordinator_has_lost_is_found_and_aborted() {
     let hanging = || transactions(&cluster, "find-hanging --broker-id 1");
     assert!(hanging().unwrap().is_empty(), "the coordinator still knows it");
 
-    run(&cluster, "kafka-topics --delete --topic __transaction_state").unwrap();
+    run(&cluster, "topic delete __transaction_state --purge").unwrap();
     let found = wait_until("a hanging transaction", 60, || Ok(hanging()?.pop())).unwrap();
     let cells: Vec<&str> = found.split(' ').collect();
     assert_eq!((cells[0], cells[1], cells[5]), (TOPIC, "0", "2"));
@@ -145,7 +145,7 @@ fn klamms_own_command_aborts_by_id_and_writes_a_marker_only_for_a_hanging_transa
     drop(open_transaction(&cluster, "lost"));
     let last = || run(&cluster, "consume held --last 1").unwrap();
     assert_eq!(last(), ["kept"]);
-    run(&cluster, "kafka-topics --delete --topic __transaction_state").unwrap();
+    run(&cluster, "topic delete __transaction_state --purge").unwrap();
     let advice = wait_until("a hanging transaction", 60, || {
         Ok(klamm("find-hanging")?.get(2).cloned())
     })
