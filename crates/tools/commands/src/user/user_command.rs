@@ -24,7 +24,7 @@ pub enum UserCommand {
     Create(PasswordArgs),
     /// Change a user's password. It is read from the terminal or from standard input.
     Passwd(PasswdArgs),
-    /// Delete a user's credentials. The user's ACLs, quotas and delegation tokens stay.
+    /// Delete a user's credentials and delegation tokens. The user's ACLs and quotas stay.
     Delete(DeleteArgs),
 }
 
