@@ -1,6 +1,7 @@
 //! State that the APIs keep between requests. The broker's context owns it.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use config::{MemoryConfig, MemoryShare, NetworkConfig};
 use logging::RepeatedWarnings;
@@ -23,6 +24,8 @@ pub struct ApiState {
     pub(super) throttled_readers: ThrottledReaders,
     pub(super) creation_warnings: RepeatedWarnings,
     pub(super) metadata: MetadataCache,
+    /// The id of the next client connection.
+    pub(crate) next_connection: AtomicU64,
 }
 
 impl ApiState {
@@ -41,6 +44,7 @@ impl ApiState {
             throttled_readers: ThrottledReaders::default(),
             creation_warnings: RepeatedWarnings::default(),
             metadata: MetadataCache::default(),
+            next_connection: AtomicU64::new(0),
         }
     }
 }

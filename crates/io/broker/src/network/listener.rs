@@ -13,7 +13,7 @@
 
 use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -77,7 +77,6 @@ pub(crate) struct KafkaServer {
     metrics: Arc<BrokerMetrics>,
     /// True once clients are served (LISTEN-1).
     serving: watch::Receiver<bool>,
-    next_id: AtomicU64,
     hung_appends: Arc<HungAppends>,
 }
 
@@ -101,7 +100,6 @@ impl KafkaServer {
             creation_rates: Mutex::default(),
             metrics: Arc::clone(&broker.metrics),
             serving,
-            next_id: AtomicU64::new(0),
             hung_appends: HungAppends::start(&broker.replicas),
         })
     }
@@ -334,7 +332,8 @@ impl KafkaServer {
     }
 
     pub(crate) fn new_client(&self, listener: &str, peer: SocketAddr) -> ClientConnection {
-        ClientConnection::new(listener, peer, self.next_id.fetch_add(1, Ordering::Relaxed))
+        let id = self.broker.apis.next_connection.fetch_add(1, Ordering::Relaxed);
+        ClientConnection::new(listener, peer, id)
     }
 
     /// Serves a client's connection, once the broker has been unfenced for the first time (LISTEN-1).

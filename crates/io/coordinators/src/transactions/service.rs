@@ -45,6 +45,7 @@ impl TransactionCalls {
                     return Err(ErrorCode::CoordinatorNotAvailable);
                 }
                 let request = AddPartitions {
+                    connection: None,
                     producer,
                     partitions: enlist.partitions.iter().map(from_message).collect(),
                     topic_ids: enlist.partitions.iter().filter_map(topic_id_of).collect(),

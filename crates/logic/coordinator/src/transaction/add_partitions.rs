@@ -9,6 +9,8 @@ use super::{TransactionMetadata, TransactionResponse, TransactionState};
 /// A request to add partitions to a transaction, or to verify that they were added.
 #[derive(Debug, Clone)]
 pub struct AddPartitions {
+    /// The broker's number for the request's connection. `None` for a partition leader's internal call.
+    pub connection: Option<u64>,
     /// The producer.
     pub producer: ProducerIdAndEpoch,
     /// The partitions. The caller has checked that they exist.

@@ -11,6 +11,10 @@ use super::{TransactionMetadata, TransactionResponse};
 /// An EndTxn request.
 #[derive(Debug, Clone, Copy)]
 pub struct EndTransaction {
+    /// The broker's number for the producer's connection. `None` if the request comes from a broker.
+    pub connection: Option<u64>,
+    /// The number that the broker's next connection gets.
+    pub next_connection: u64,
     /// The producer.
     pub producer: ProducerIdAndEpoch,
     /// True to commit the transaction, false to abort it.

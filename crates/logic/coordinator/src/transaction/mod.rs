@@ -27,6 +27,7 @@ mod describe;
 mod end_transaction;
 mod find_result;
 mod init_producer_id;
+mod late_end;
 mod markers;
 mod metadata;
 mod operations;

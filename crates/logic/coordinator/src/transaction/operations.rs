@@ -66,6 +66,8 @@ pub enum TransactionResponse {
     /// The operation needs a new producer id, and wasn't applied. The broker allocates an id and repeats the request
     /// with that id in `unused_producer_id`.
     NeedsProducerId,
+    /// The EndTxn may be a late copy, and wasn't applied. The broker closes its connection.
+    Reconnect,
     /// The state of a transactional id, listing only the partitions that have no marker yet.
     Described(Box<TransactionMetadata>),
     /// The transactional ids that pass the filters.

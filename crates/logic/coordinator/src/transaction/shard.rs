@@ -76,6 +76,8 @@ pub(super) struct Entry {
     pub(super) due: Option<TimestampMs>,
     /// When the open transaction began, by the time of the timers. No jump of the wall clock changes it.
     pub(super) began: TimestampMs,
+    /// The oldest connection on which an EndTxn may end the open transaction (`late_end`).
+    pub(super) oldest_end: Option<u64>,
 }
 
 impl Entry {
@@ -185,7 +187,13 @@ impl TransactionShard {
     pub(super) fn execute(&mut self, waiting: Waiting, step: &mut Step) {
         let Waiting { token, request, .. } = &waiting;
         let (id, sender) = (&request.transactional_id, request.operation.sender());
-        let entry = self.entries.get_mut(id);
+        let mut entry = self.entries.get_mut(id);
+        if entry
+            .as_mut()
+            .is_some_and(|entry| entry.is_late_end(&request.operation))
+        {
+            return step.effects.reply(*token, TransactionResponse::Reconnect);
+        }
         let decided = match entry.as_deref() {
             Some(entry) if entry.metadata.producer.id < self.first_producer_id => {
                 decide_restored(request, entry, step.stored)
@@ -253,11 +261,12 @@ impl CoordinatorShard for TransactionShard {
         self.last_offset = Some(offset);
         let Some(id) = decode_key(key)? else { return Ok(()) };
         let metadata = value.map(TransactionMetadata::decode).transpose()?;
-        let mut began = None;
+        let (mut began, mut oldest_end) = (None, None);
         let (id, last_raise, waiting) = match self.entries.remove_entry(id) {
             Some((id, before)) => {
                 self.unsent.remove(&before.offset);
                 began = (before.metadata.state == TransactionState::Ongoing).then_some(before.began);
+                oldest_end = before.oldest_end;
                 if let Some(due) = before.due {
                     self.timers.remove(&(due, Arc::clone(&id)));
                 }
@@ -276,6 +285,7 @@ impl CoordinatorShard for TransactionShard {
                 metadata,
                 offset,
                 last_raise,
+                oldest_end,
                 waiting,
                 due: None,
             },

@@ -114,6 +114,7 @@ impl Driver {
 
     fn add(&mut self, producer: ProducerIdAndEpoch) -> Vec<TransactionResponse> {
         self.ask(ProducerOperation::Add(AddPartitions {
+            connection: None,
             producer,
             partitions: vec![partition()],
             topic_ids: Vec::new(),
@@ -123,6 +124,8 @@ impl Driver {
 
     fn end(&mut self, version: TransactionVersion, epoch: i16, commit: bool) -> Vec<TransactionResponse> {
         self.ask(ProducerOperation::End(EndTransaction {
+            next_connection: 0,
+            connection: None,
             producer: at(epoch),
             commit,
             version,
@@ -231,6 +234,7 @@ fn a_transaction_knows_each_topic_that_had_the_name_also_after_a_failover() {
     use TransactionResult::{Ended, Tracked};
     let ids = [1, 2, 3].map(|id| types::TopicId(types::Uuid::from_u128(id)));
     let request = |id| AddPartitions {
+        connection: None,
         producer: at(5),
         partitions: vec![partition()],
         topic_ids: vec![id],

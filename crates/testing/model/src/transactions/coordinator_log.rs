@@ -78,9 +78,12 @@ impl CoordinatorLog {
     pub(super) fn on_request(
         &mut self,
         caller: Caller,
-        operation: ProducerOperation,
+        mut operation: ProducerOperation,
         events: &mut Events,
     ) -> Result<(), Violation> {
+        if let ProducerOperation::End(end) = &mut operation {
+            end.next_connection = (events.now.0.unsigned_abs() + 1) << 32;
+        }
         self.requests += 1;
         let token = ReplyToken(self.requests.into());
         self.callers.insert(token, caller);
@@ -186,6 +189,8 @@ fn answer(caller: Caller, response: TransactionResponse) -> Event {
         (_, TransactionResponse::Done(producer)) => Ok(producer),
         (Caller::Leader(batch, _), TransactionResponse::Missing(missing)) if missing.is_empty() => Ok(batch.producer),
         (_, TransactionResponse::Refused(error)) => Err(error),
+        // Each request of an instance has a new connection.
+        (_, TransactionResponse::Reconnect) => Err(ErrorCode::NotCoordinator),
         _ => Err(ErrorCode::TransactionAbortable),
     };
     match caller {

@@ -126,18 +126,23 @@ impl Instance {
             ..
         } = *self;
         let Some(&step) = self.steps.front() else { return };
+        let connection = (events.now.0.unsigned_abs() << 32) | u64::from(call.serial);
         let operation = match step {
             Step::Init => ProducerOperation::Init(InitProducerId {
                 timeout_ms: TIMEOUT_MS,
                 expected: (producer != ProducerIdAndEpoch::NONE).then_some(producer),
             }),
             Step::Add(partition) => ProducerOperation::Add(AddPartitions {
+                connection: Some(connection),
                 producer,
                 partitions: vec![name(partition)],
                 topic_ids: Vec::new(),
                 version,
             }),
             Step::Commit | Step::Abort => ProducerOperation::End(EndTransaction {
+                // The coordinator sets it on arrival.
+                next_connection: 0,
+                connection: Some(connection),
                 producer,
                 commit: step == Step::Commit,
                 version,

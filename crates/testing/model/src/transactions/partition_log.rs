@@ -41,6 +41,7 @@ impl PartitionLog {
         {
             Ok(Some(guard)) => {
                 let add = AddPartitions {
+                    connection: None,
                     producer,
                     partitions: vec![batch.to.clone()],
                     topic_ids: Vec::new(),

@@ -1,5 +1,5 @@
 //! Tests both transaction protocols (KIP-98, KIP-890) over many seeds. Also checks that the model finds the deliberate
-//! bugs, and that a late EndTxn breaks atomicity under KIP-98.
+//! bugs.
 
 use bugs::Bug;
 use types::TransactionVersion::{V1, V2};
@@ -52,9 +52,9 @@ fn instances_of_both_protocols_share_a_transactional_id() {
 }
 
 #[test]
-fn a_late_end_txn_tears_transactions_of_the_first_protocol_only() {
+fn a_late_end_txn_tears_no_transaction() {
     let copies = LateCopies::EndTxn;
-    assert_broken(Plan { copies, ..FIRST }, None, "TXN-1");
+    assert_kept(Plan { copies, ..FIRST });
     assert_kept(Plan { copies, ..SECOND });
 }
 

@@ -23,6 +23,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let configured = |_| partition_for(&body.group_id, broker.config.groups.offsets_topic_num_partitions);
     let partition = broker.groups.partition_of(&body.group_id).unwrap_or_else(configured);
     let add = AddPartitions {
+        connection: Some(request.client.id),
         producer: ProducerIdAndEpoch::new(body.producer_id.0, body.producer_epoch),
         partitions: vec![TopicPartition {
             topic: TopicName::new(OFFSETS_TOPIC),

@@ -32,13 +32,13 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_producer_id(body.v3_and_below_producer_id)
             .with_producer_epoch(body.v3_and_below_producer_epoch)
             .with_topics(body.v3_and_below_topics);
-        response.results_by_topic_v3_and_below = add(&broker, access, version, &transaction).await;
+        response.results_by_topic_v3_and_below = add(&broker, access, request.client.id, version, &transaction).await;
     } else if let Err(error) = access.check(Operation::ClusterAction, Resource::CLUSTER) {
         response.error_code = error.code();
     } else {
         for transaction in body.transactions {
             let result = AddPartitionsToTxnResult::default()
-                .with_topic_results(add(&broker, access, version, &transaction).await);
+                .with_topic_results(add(&broker, access, request.client.id, version, &transaction).await);
             response
                 .results_by_transaction
                 .push(result.with_transactional_id(transaction.transactional_id));
@@ -50,6 +50,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn add(
     broker: &BrokerContext,
     access: RequestAccess<'_>,
+    connection: u64,
     version: i16,
     transaction: &AddPartitionsToTxnTransaction,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
@@ -71,6 +72,7 @@ async fn add(
         found.map(|_| ()).ok_or(ErrorCode::UnknownTopicOrPartition)
     };
     let request = AddPartitions {
+        connection: Some(connection),
         producer: ProducerIdAndEpoch::new(transaction.producer_id.0, transaction.producer_epoch),
         partitions: transaction.topics.iter().flat_map(partitions).collect(),
         topic_ids: transaction

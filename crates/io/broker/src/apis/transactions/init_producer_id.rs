@@ -8,7 +8,7 @@ use coordinator::transaction::{InitProducerId, ProducerOperation};
 use types::{ErrorCode, ProducerIdAndEpoch};
 use wire::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
-use super::producer_call::{ask_coordinator, code_of, new_producer_id};
+use super::producer_call::{code_of, decide, new_producer_id, next_producer};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, timeout};
 use crate::context::{ApiRequest, BrokerContext};
@@ -59,10 +59,11 @@ async fn init(
     if timeout_ms <= 0 || timeout(timeout_ms) > broker.config.transactions.max_timeout {
         return Err(ErrorCode::InvalidTransactionTimeout);
     }
-    ask_coordinator(
+    decide(
         broker,
         id,
         ProducerOperation::Init(InitProducerId { timeout_ms, expected }),
     )
     .await
+    .and_then(next_producer)
 }

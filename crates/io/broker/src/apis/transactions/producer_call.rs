@@ -9,11 +9,11 @@ use crate::context::BrokerContext;
 pub(super) const FENCED_SINCE: i16 = 2;
 
 /// Sends an operation to this broker's transaction coordinator. Allocates a producer id if the coordinator needs one.
-pub(super) async fn ask_coordinator(
+pub(super) async fn decide(
     broker: &BrokerContext,
     transactional_id: &str,
     operation: ProducerOperation,
-) -> Result<ProducerIdAndEpoch, ErrorCode> {
+) -> Result<TransactionResponse, ErrorCode> {
     let coordinator = &broker.transaction_calls.coordinator;
     let mut response = coordinator.decide(transactional_id, operation.clone(), None).await?;
     if response == TransactionResponse::NeedsProducerId {
@@ -21,6 +21,11 @@ pub(super) async fn ask_coordinator(
             .decide(transactional_id, operation, Some(new_producer_id(broker).await?))
             .await?;
     }
+    Ok(response)
+}
+
+/// The id and epoch with which the producer continues.
+pub(super) fn next_producer(response: TransactionResponse) -> Result<ProducerIdAndEpoch, ErrorCode> {
     match response {
         TransactionResponse::Done(producer) => Ok(producer),
         _ => Err(ErrorCode::UnknownServerError),

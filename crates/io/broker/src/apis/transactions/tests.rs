@@ -124,6 +124,8 @@ impl Fixture {
     async fn end(&self, partitions: Vec<TopicPartition>, commit: bool) {
         self.calls.enlist(ID, PRODUCER, V2, partitions).await.unwrap();
         let end = EndTransaction {
+            next_connection: 0,
+            connection: None,
             producer: PRODUCER,
             commit,
             version: V2,
