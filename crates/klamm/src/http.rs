@@ -47,6 +47,7 @@ pub(crate) struct NodeHealth {
     controller: OnceLock<Arc<Controller>>,
     /// A node that is only a controller has no findings, so its metric needs this.
     is_cpu_scarce: AtomicBool,
+    has_started: AtomicBool,
     security: Arc<NodeSecurity>,
     /// The state that the metrics keep between scrapes. A scrape holds this lock throughout, so concurrent scrapes run
     /// one at a time and occupy only one core.
@@ -60,6 +61,7 @@ impl NodeHealth {
             broker: OnceLock::new(),
             controller: OnceLock::new(),
             is_cpu_scarce: AtomicBool::new(false),
+            has_started: AtomicBool::new(false),
             metrics: Arc::new(Mutex::new(NodeMetrics::new(security.metrics.clone()))),
             security,
         })
@@ -72,6 +74,11 @@ impl NodeHealth {
 
     pub(crate) fn broker(&self) -> Option<&Arc<BrokerContext>> {
         self.broker.get()
+    }
+
+    /// Notes the end of the start. Before it, a stop signal ends the process without a clean shutdown.
+    pub(crate) fn set_started(&self) {
+        self.has_started.store(true, Ordering::Release);
     }
 
     pub(crate) fn set_cpu_scarce(&self, is_scarce: bool) {
@@ -111,6 +118,9 @@ impl NodeHealth {
                     reasons.extend(controller_behind(quorum).await);
                 }
             }
+        }
+        if reasons.is_empty() && !self.has_started.load(Ordering::Acquire) {
+            reasons.push("starting: the registration is being stored".to_owned());
         }
         reasons
     }

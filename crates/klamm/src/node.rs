@@ -62,7 +62,7 @@ pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) 
     };
     let sockets = Arc::new(Sockets {
         config: Arc::clone(&config),
-        health,
+        health: Arc::clone(&health),
         security,
         shares,
         console,
@@ -72,6 +72,7 @@ pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) 
     let node = Node::start(Arc::clone(&config), environment, sockets)
         .await
         .map_err(advised)?;
+    health.set_started();
     // The start doesn't wait for a disk that hangs.
     std::thread::Builder::new().spawn(move || no_backup_file::update(&config))?;
     Ok(node)
