@@ -81,6 +81,7 @@ class ClusterTest(unittest.TestCase):
         values = {
             "listeners.client.protocol": "SSL",
             "listeners.interbroker.protocol": "SSL",
+            "listeners.controller.protocol": "SASL_PLAINTEXT",
             "tls": {"type": "JKS", "existingSecret": "own", "keystorePassword": "changeit"},
             "secretConfig": "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:CN=node;User:CN=admin",
         }

@@ -11,7 +11,7 @@ import { loaded, see } from "../lib/stage.js";
 const MAIN_PAGES = {
   "/": ["The brokers are healthy, but", /records waiting: .*nightly-export \(/, "3 brokers are up", "Rack zone-"],
   "/topics": ["web.clickstream", "inventory.levels"],
-  "/topic?name=orders&record=0-0": ["trace-id", "Partition 0, offset 0"],
+  "/topic?name=orders&record=0-0": ["trace-id", "Partition 0, offset 0", /Survives (only )?a crash/],
   "/group?name=analytics": ["web.clickstream", "analytics-3"],
 };
 
