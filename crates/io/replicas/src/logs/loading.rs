@@ -90,7 +90,7 @@ impl LogManager {
         // Of two logs, the one with the promise may have been set aside.
         found.synced_partitions.retain(|partition| !twice.contains(partition));
         // If the directories store different broker epochs, one of them was swapped or restored from a backup.
-        let agree = epochs.windows(2).all(|pair| pair.first() == pair.last());
+        let agree = !self.lacks_neighbour()? && epochs.windows(2).all(|pair| pair.first() == pair.last());
         found.unclean |= !agree;
         found.previous_epoch = epochs.first().copied().flatten().filter(|_| agree);
         Ok(found)

@@ -17,7 +17,7 @@
 //! removes a replica from the high watermark checkpoint before it deletes the replica's directory. So a log that has
 //! committed records in that checkpoint, but no directory, makes the whole broker unclean.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -83,6 +83,8 @@ pub struct LogManager {
     /// Logs that couldn't be opened at startup because their directory was full.
     pub(super) unopened: Mutex<BTreeMap<(TopicIdPartition, usize), UnopenedLog>>,
     pub(super) set_aside: Mutex<SetAsideLogs>,
+    /// The ids that the directories which can't be opened had in the last run.
+    pub(super) unreadable_neighbours: Mutex<BTreeSet<String>>,
     /// Whether work on many logs may start threads. A simulation has none.
     pub(super) has_threads: AtomicBool,
 }
@@ -115,6 +117,7 @@ impl LogManager {
             incarnation: Mutex::default(),
             unopened: Mutex::default(),
             set_aside: Mutex::default(),
+            unreadable_neighbours: Mutex::default(),
             has_threads: AtomicBool::new(false),
             directories,
         };
@@ -438,6 +441,10 @@ impl LogManager {
     pub fn write_clean_shutdown(&self, at: usize, epoch: BrokerEpoch) -> Result<(), LogManagerError> {
         if self.incarnation.lock().is_none() {
             return Ok(());
+        }
+        match self.write_neighbours(at, true) {
+            Err(error) if error.is_full() => {}
+            written => written?,
         }
         Ok(self.open_directory(at)?.write_clean_shutdown(epoch)?)
     }

@@ -37,6 +37,7 @@ impl LogManager {
         let incarnation = self.incarnation.lock().clone();
         match (incarnation, self.open_directory(at)) {
             (Some(incarnation), Ok(directory)) if self.may_be_marked(at) => {
+                self.write_neighbours(at, false)?;
                 let boot_id = directory.page_cache_id(&incarnation.boot_id);
                 Ok(directory.write_incarnation(&Incarnation { boot_id, ..incarnation })?)
             }

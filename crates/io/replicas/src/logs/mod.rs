@@ -11,6 +11,7 @@ mod log_manager;
 mod log_manager_error;
 mod marks;
 mod moves;
+mod neighbours;
 mod recovery_threads;
 mod rescue;
 mod scrub_position;

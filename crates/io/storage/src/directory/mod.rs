@@ -8,6 +8,7 @@ mod directory_error;
 mod incarnation;
 mod log_directory;
 mod meta_properties;
+mod neighbours;
 mod partition_directory;
 mod scrub_position;
 mod seen_metadata;
