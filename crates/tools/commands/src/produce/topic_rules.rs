@@ -102,11 +102,20 @@ impl TopicRules {
         if let Some(why) = time.doubt.as_ref().filter(|_| is_expired) {
             bail!("timestamp: {why}");
         }
-        ensure!(
-            !is_expired,
-            "retention would delete a record with the timestamp {} at once: first give the topic a longer retention.ms, or leave the timestamp out",
-            utc_text(time.ms)
-        );
+        if is_expired {
+            let (retention, advice) = if self.is_visible {
+                ("the topic's retention", "give the topic a longer retention.ms")
+            } else {
+                (
+                    "the usual retention of seven days",
+                    "create the topic with `klamm topic create`, and a longer retention.ms",
+                )
+            };
+            bail!(
+                "{retention} would delete a record with the timestamp {} at once: first {advice}, or leave the timestamp out",
+                utc_text(time.ms)
+            );
+        }
         if time.doubt.is_some() && self.is_compacted.is_none() {
             static WARNING: Once = Once::new();
             WARNING.call_once(|| {
