@@ -113,7 +113,8 @@ class ClusterTest(unittest.TestCase):
         metrics = (
             urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{pod.address}:9644/metrics").read() for pod in pods
         )
-        self.assertNotIn(b"orders", b"".join(metrics))
+        # The values ask for metrics, so these name the topics.
+        self.assertIn(b'topic="orders"', b"".join(metrics))
 
         # The upgrade removes a user, adds one, and changes a password. Without its Secret, the certificate is issued again.
         # Without the ConfigMap, only the cluster knows the earlier users, as with Argo CD.
