@@ -14,6 +14,10 @@ use types::TopicIdPartition;
 
 /// A longer `flush.ms` is shortened to this, so that few deadlines exist.
 const DELAY_MAX: Duration = Duration::from_secs(5);
+/// An acknowledgement that has waited this long for its sync shows a disk that is behind.
+const SLOW_WAIT: Duration = Duration::from_millis(250);
+/// One such wait counts for at most this long, so that a single slow sync isn't taken for a scarce disk.
+const BEHIND_MAX: Duration = Duration::from_secs(1);
 
 /// One log's request.
 #[derive(Debug)]
@@ -37,6 +41,7 @@ struct State {
     by_delay: BTreeMap<Duration, Waiting>,
     /// The oldest `since` of the requests that the committer has taken and not finished.
     oldest_taken: Option<Instant>,
+    behind_until: Option<Instant>,
 }
 
 /// The requests of one data directory.
@@ -87,6 +92,23 @@ impl SyncQueue {
     /// Notes the oldest request that the committer works on.
     pub(crate) fn set_oldest_taken(&self, since: Option<Instant>) {
         self.state.lock().oldest_taken = since;
+    }
+
+    /// Notes that a request is durable. The next one will probably wait as long, so the disk counts as behind for that time.
+    pub(crate) fn on_finished(&self, request: &SyncRequest) {
+        let waited = request.since.elapsed();
+        if request.is_urgent && waited >= SLOW_WAIT {
+            let mut state = self.state.lock();
+            state.behind_until = state.behind_until.max(Some(Instant::now() + waited.min(BEHIND_MAX)));
+        }
+    }
+
+    /// Whether acknowledgements have just waited long for their syncs.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.state
+            .lock()
+            .behind_until
+            .is_some_and(|until| Instant::now() < until)
     }
 
     /// The age of the oldest unfinished request.

@@ -102,15 +102,21 @@ impl Committer {
             let taken = [self.commit_since, self.next_commit_since, oldest_sync];
             queue.set_oldest_taken(taken.into_iter().flatten().min());
             tokio::select! {
-                           biased;
-                           Some(ended) = self.running.next() => match ended {
-                               Ended::Commit(requests) => self.on_committed(requests),
-                               Ended::Sync(request) => self.on_synced(&request),
-            Ended::Relief => self.next_relief = Some(Instant::now() + RELIEF_PAUSE),
-                           },
-                           () = queue.changed() => {}
-                           () = async { sleep_until(deadline.unwrap_or_else(Instant::now)).await }, if deadline.is_some() => {}
-                       }
+                biased;
+                Some(ended) = self.running.next() => match ended {
+                    Ended::Commit(requests) => {
+                        requests.iter().for_each(|request| queue.on_finished(request));
+                        self.on_committed(requests);
+                    }
+                    Ended::Sync(request) => {
+                        queue.on_finished(&request);
+                        self.on_synced(&request);
+                    }
+                    Ended::Relief => self.next_relief = Some(Instant::now() + RELIEF_PAUSE),
+                },
+                () = queue.changed() => {}
+                () = async { sleep_until(deadline.unwrap_or_else(Instant::now)).await }, if deadline.is_some() => {}
+            }
         }
     }
 

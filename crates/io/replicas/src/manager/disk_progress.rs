@@ -49,6 +49,8 @@ async fn watch(replicas: Arc<ReplicaManager>) {
             }
             let was_stalled = health.is_stalled();
             progress.on_round(health, gate.take_has_queued());
+            // Producers that wait for syncs never fill the backlog, because they limit their requests in flight.
+            progress.slow_syncs.push(shared.sync_queues[at].is_behind());
             // The backup and followers that catch up use the same threads. That matters only while a client reads, too.
             let reads = replicas.client_reads_of(at);
             progress
@@ -114,6 +116,7 @@ struct Progress {
     stepped_bytes: u64,
     queued: RecentRounds,
     long_calls: RecentRounds,
+    slow_syncs: RecentRounds,
     queued_reads: RecentRounds,
     logged: Reminder<60>,
 }
@@ -160,6 +163,8 @@ impl Progress {
             format!("records arrive faster than {path} writes them, and {megabytes} MB wait")
         } else if self.long_calls.0 > 0 {
             format!("a write or sync in {path} took over {} s", LONG_CALL.as_secs())
+        } else if self.slow_syncs.0.count_ones() > RECENT_ROUNDS - SCARCE_ROUNDS {
+            format!("acknowledgements wait for {path} to sync their records")
         } else if self.queued_reads.0.count_ones() > RECENT_ROUNDS - SCARCE_ROUNDS {
             format!("readers of old records wait for {path}")
         } else {
