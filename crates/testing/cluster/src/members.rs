@@ -231,6 +231,8 @@ impl Cluster {
             .set("reconnect.backoff.ms", "20")
             .set("reconnect.backoff.max.ms", "500");
         config.set("log_level", "0");
+        // A re-bootstrap can deadlock librdkafka's consumer (docs/reference/failover.md).
+        config.set("metadata.recovery.strategy", "none");
         config
     }
 

@@ -12,6 +12,7 @@ use super::callback::create_relayed;
 use super::route::Route;
 
 const REFUSED: &str = "librdkafka refuses this configuration";
+const RECOVERY_STRATEGY: &str = "metadata.recovery.strategy";
 
 /// A producer or a consumer of librdkafka.
 pub trait LibrdkafkaClient<C: ClientContext>: FromClientConfigAndContext<C> {
@@ -50,7 +51,7 @@ impl CreateClient for Connection {
         config: &ClientConfig,
         context: C,
     ) -> Result<T> {
-        let connector = self.connector();
+        let (connector, config) = (self.connector(), &without_deadlock(config));
         let is_security = |key: &&str| {
             ["security.", "sasl.", "ssl."]
                 .iter()
@@ -74,5 +75,35 @@ impl CreateClient for Connection {
             on_refusal: self.reaction_to_refusal(),
         };
         create_relayed(config, context, route).context(REFUSED)
+    }
+}
+
+/// Turns a consumer's re-bootstrap off, unless the user has chosen a strategy.
+///
+/// librdkafka 2.16 drops all its brokers when it believes that they are all down, which a rolling restart can cause. If an
+/// OffsetForLeaderEpoch request is under way then, two threads take the client's and the partition's lock in opposite orders.
+/// The consumer stops for good, without an error.
+fn without_deadlock(config: &ClientConfig) -> ClientConfig {
+    let mut config = config.clone();
+    if config.get("group.id").is_some() && config.get(RECOVERY_STRATEGY).is_none() {
+        config.set(RECOVERY_STRATEGY, "none");
+    }
+    config
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_consumer_without_a_strategy_loses_its_re_bootstrap() {
+        let strategy = |config: &ClientConfig| {
+            let native = without_deadlock(config).create_native_config().unwrap();
+            native.get(RECOVERY_STRATEGY).unwrap()
+        };
+        let mut config = ClientConfig::new();
+        assert_eq!(strategy(&config), "rebootstrap");
+        assert_eq!(strategy(config.set("group.id", "g")), "none");
+        assert_eq!(strategy(config.set(RECOVERY_STRATEGY, "rebootstrap")), "rebootstrap");
     }
 }
