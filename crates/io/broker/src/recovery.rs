@@ -104,6 +104,7 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
         highest_producer_id: None,
         has_seen_lost_metadata: false,
         synced_topics: synced_topics(found),
+        synced_broker_epoch: found.synced_epoch.map(|epoch| epoch.0),
     }
 }
 

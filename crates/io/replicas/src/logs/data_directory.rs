@@ -137,7 +137,9 @@ pub(crate) struct LoadedDirectory {
     pub(crate) synced_only: bool,
     pub(crate) unclean_partitions: Vec<TopicIdPartition>,
     /// The replicas that have all records that they acknowledged, even if they are unclean.
-    pub(crate) synced_partitions: Vec<TopicPartition>,
+    pub(crate) synced_logs: Vec<TopicPartition>,
+    /// The same for replicas that have never had a record, and whose files are gone.
+    pub(crate) synced_without_log: Vec<TopicPartition>,
     /// Logs that couldn't be opened because the directory is full.
     pub(crate) unopened: Vec<(TopicIdPartition, UnopenedLog)>,
     pub(crate) previous_epoch: Option<BrokerEpoch>,
@@ -287,7 +289,7 @@ pub(super) fn load(
             loaded.unclean_partitions.push(id);
         }
         if evidence.has_acknowledged_records(shutdown) {
-            loaded.synced_partitions.push(place.partition.clone());
+            loaded.synced_logs.push(place.partition.clone());
         }
         let found = FoundLog {
             log,
@@ -311,7 +313,7 @@ pub(super) fn load(
     if !open.journal.is_damaged() && listing.unmade.is_empty() {
         let absent = checkpoints.synced_from.keys().filter(|it| !present.contains(it));
         let empty = absent.filter(|it| checkpoints.of_empty_log(it).has_acknowledged_records(shutdown));
-        loaded.synced_partitions.extend(empty.cloned());
+        loaded.synced_without_log.extend(empty.cloned());
     }
     let lost = if last_end.clean && last_end.kept_writes {
         checkpoints.lost_since_clean_shutdown(&recovered)

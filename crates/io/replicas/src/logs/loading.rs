@@ -53,7 +53,7 @@ impl LogManager {
             Ok::<_, Infallible>(open.map(|open| data_directory::load(open, listing, boot, now, threads)))
         });
         let mut found = FoundLogs::default();
-        let (mut epochs, mut twice) = (Vec::new(), HashSet::new());
+        let (mut epochs, mut synced_logs, mut twice) = (Vec::new(), Vec::new(), HashSet::new());
         self.in_each(|at, _, _| {
             let Some(loaded) = directories.get_mut(at).and_then(Option::take) else {
                 return Ok(());
@@ -64,7 +64,8 @@ impl LogManager {
             found.unclean |= loaded.synced_only;
             epochs.push(loaded.previous_epoch);
             found.unclean_partitions.extend(loaded.unclean_partitions);
-            found.synced_partitions.extend(loaded.synced_partitions);
+            found.synced_partitions.extend(loaded.synced_without_log);
+            synced_logs.push((loaded.previous_epoch, loaded.synced_logs));
             let unopened = loaded.unopened.into_iter().map(|(id, log)| ((id, at), log));
             self.unopened.lock().extend(unopened);
             if let Some(count) = self.partitions.lock().get_mut(at) {
@@ -87,12 +88,21 @@ impl LogManager {
             }
             Ok(())
         })?;
-        // Of two logs, the one with the promise may have been set aside.
-        found.synced_partitions.retain(|partition| !twice.contains(partition));
         // If the directories store different broker epochs, one of them was swapped or restored from a backup.
         let agree = !self.lacks_neighbour()? && epochs.windows(2).all(|pair| pair.first() == pair.last());
         found.unclean |= !agree;
         found.previous_epoch = epochs.first().copied().flatten().filter(|_| agree);
+        if !agree {
+            // A log that wasn't found may be on the missing disk, whatever another directory's checkpoints say.
+            found.synced_epoch = epochs.iter().copied().max().flatten();
+            synced_logs.retain(|(epoch, _)| *epoch == found.synced_epoch);
+            found.synced_partitions.clear();
+        }
+        found
+            .synced_partitions
+            .extend(synced_logs.into_iter().flat_map(|(_, logs)| logs));
+        // Of two logs, the one with the promise may have been set aside.
+        found.synced_partitions.retain(|partition| !twice.contains(partition));
         Ok(found)
     }
 }

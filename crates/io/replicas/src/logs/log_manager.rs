@@ -68,6 +68,8 @@ pub struct FoundLogs {
     pub synced_partitions: Vec<TopicPartition>,
     /// The last broker epoch, if all directories store the same one.
     pub previous_epoch: Option<BrokerEpoch>,
+    /// Otherwise the newest one. `synced_partitions` then has only logs from the directories that store it.
+    pub synced_epoch: Option<BrokerEpoch>,
 }
 
 /// The data directories of this broker, addressed by their index in `log.dirs`.

@@ -258,9 +258,13 @@ fn leave_leaderships(
         .filter_map(|topic| Some((image.topic(&topic.name)?.id, topic.partitions.iter().copied().collect())))
         .collect();
     let is_doubtful = is_doubtful(image, request);
+    // A missing or replaced directory casts no doubt on the logs in the others.
+    let registered = image.broker(id).map(|broker| broker.epoch.0);
+    let has_proof = !is_doubtful
+        || (!request.has_seen_lost_metadata && registered.is_some() && request.synced_broker_epoch == registered);
     let log_of = |partition: TopicIdPartition| match synced.get(&partition.topic_id) {
+        Some(indexes) if has_proof && indexes.contains(&partition.partition.0) => FormerLog::Synced,
         _ if is_doubtful => FormerLog::Doubtful,
-        Some(indexes) if indexes.contains(&partition.partition.0) => FormerLog::Synced,
         // The undelete has synced the log, and no leader has added to it.
         _ if image.partition(partition).is_some_and(|it| it.is_returning()) => FormerLog::Synced,
         Some(_) | None => FormerLog::Unsynced,

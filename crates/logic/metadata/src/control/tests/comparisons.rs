@@ -209,3 +209,25 @@ fn only_the_current_leader_stores_a_deletion() {
         assert_eq!(cluster.partition(id).deleted.map(|it| it.below), is_stored.then_some(7));
     }
 }
+
+#[test]
+fn a_log_on_an_intact_disk_is_a_witness_beside_a_missing_disk() {
+    for (age, leader) in [(0, 1), (1, -1)] {
+        let (mut cluster, id) = cut(2);
+        let request = proto::RegisterBrokerRequest {
+            unclean_shutdown: true,
+            previous_broker_epoch: None,
+            synced_broker_epoch: Some(cluster.epoch(1) - age),
+            synced_topics: vec![proto::SyncedTopic {
+                name: "t".to_owned(),
+                partitions: vec![0],
+            }],
+            ..cluster.registration(1)
+        };
+        assert_eq!(cluster.request(Request::RegisterBroker(request)).error_code, 0);
+        cluster.unfence(1);
+        return_with(&mut cluster, 3, Disk::Synced);
+        let reports = [log(&cluster, 1, &[0, 0]), log(&cluster, 3, &[0])];
+        assert_eq!(compare(&mut cluster, id, &reports), leader, "{age}");
+    }
+}
