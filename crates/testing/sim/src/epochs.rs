@@ -62,13 +62,6 @@ impl Epochs {
         lowest..=self.last(id, exchange.node, |rise| rise.after_ms <= exchange.ended_ms)
     }
 
-    /// Whether the node has certainly handled the request before any node knew of a later leader epoch.
-    pub(crate) fn was_newest(&self, id: TopicIdPartition, exchange: Exchange) -> bool {
-        let lowest = *self.of(id, exchange).start();
-        let mut replicas = self.rises.keys().filter(|(of, _)| *of == id);
-        replicas.all(|&(_, node)| *self.of(id, Exchange { node, ..exchange }).end() <= lowest)
-    }
-
     fn last(&self, id: TopicIdPartition, node: NodeId, counts: impl Fn(&Rise) -> bool) -> LeaderEpoch {
         let rises = self.rises.get(&(id, node)).into_iter().flatten();
         rises

@@ -5,18 +5,20 @@
 //! Acquired records must be sent, so their memory is reserved first. The size of the first batch isn't known by then. The
 //! fetch reserves the topic's `max.message.bytes` for it, and returns what it hasn't used.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use replicas::{MemoryPool, Partition, Reservation};
 use share::{AcquireMode, AcquireRequest, AcquiredRange};
 use tokio::time::{Instant, timeout, timeout_at};
 use types::{ErrorCode, TopicIdPartition};
 
 use super::acquiring::Supply;
+use super::barrier::{Standing, standing};
 use super::led_partition::{Ending, LedPartition};
 use super::sessions::{Session, SessionTurn};
 use super::share_partitions::SharePartitions;
@@ -66,6 +68,8 @@ impl PartitionRecords {
 struct Target {
     id: TopicIdPartition,
     led: Option<Arc<LedPartition>>,
+    /// The result of this fetch's read barrier, once it has needed one.
+    standing: Option<Standing>,
 }
 
 type MayRead<'a> = &'a (dyn Fn(TopicIdPartition) -> Result<(), ErrorCode> + Sync);
@@ -117,7 +121,11 @@ impl SharePartitions {
     ) -> BoxFuture<'a, Vec<PartitionRecords>> {
         Box::pin(async move {
             let session = &*turn.session;
-            let all = turn.partitions.iter().map(|id| Target { id: *id, led: None });
+            let all = turn.partitions.iter().map(|id| Target {
+                id: *id,
+                led: None,
+                standing: None,
+            });
             let mut targets = Targets {
                 all: all.collect(),
                 queued: None,
@@ -200,8 +208,11 @@ impl Fetch<'_> {
                 return round;
             }
         }
+        let has_records = |target: &mut Target| self.find(target).is_ok_and(|(led, replica)| led.may_deliver(&replica));
+        self.pass_barriers(targets, has_records).await;
         let (mut round, mut is_full) = (Round::default(), false);
-        for target in targets {
+        for target in &mut *targets {
+            let is_barred = target.standing.is_some_and(|it| it != Standing::Current);
             let request = AcquireRequest {
                 member: &self.session.member,
                 mode: self.limits.mode,
@@ -219,6 +230,7 @@ impl Fetch<'_> {
                 is_full = !self.reserve_batch(led, replica, memory).await;
             }
             let supply = match found {
+                Ok(_) if is_barred => Ok(Supply::NotServing),
                 Ok(_) if is_full || request.max_records <= 0 || request.max_bytes == 0 => continue,
                 Ok((led, replica)) if led.is_ordered => led.acquire_heads(&replica, &request).await,
                 Ok((led, replica)) => led.acquire(&replica, &request).await,
@@ -238,7 +250,34 @@ impl Fetch<'_> {
             round.bytes += answer.size_bytes();
             round.answers.push(answer);
         }
+        // Records may have arrived since the first barriers. If theirs fails, they stay locked, as after a lost response.
+        let delivering = round.answers.iter().filter(|it| !it.acquired.is_empty());
+        let delivering: BTreeSet<_> = delivering.map(|it| it.id).collect();
+        self.pass_barriers(targets, |target| delivering.contains(&target.id))
+            .await;
+        for target in targets
+            .iter()
+            .filter(|it| it.standing != Some(Standing::Current) && delivering.contains(&it.id))
+        {
+            round.answers.retain(|answer| answer.id != target.id);
+        }
         round
+    }
+
+    /// Waits for the read barriers of the targets that need one, and haven't passed it yet. They run side by side.
+    async fn pass_barriers(&self, targets: &mut [Target], needs_one: impl Fn(&mut Target) -> bool) {
+        let mut barriers = Vec::new();
+        for target in targets.iter_mut().filter(|it| it.standing != Some(Standing::Current)) {
+            if needs_one(target) {
+                barriers.push(async move {
+                    target.standing = Some(match self.partitions.services.replica(target.id) {
+                        Ok(replica) => standing(&replica).await,
+                        Err(_) => Standing::Deposed,
+                    });
+                });
+            }
+        }
+        join_all(barriers).await;
     }
 
     /// Reserves the memory for a first batch, if the partition has one. Returns whether the fetch may go on.

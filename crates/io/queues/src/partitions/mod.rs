@@ -6,6 +6,7 @@
 //! the places of `acquiring` and `read_ahead`, and `handover` passes the share-partition to the next leader.
 
 mod acquiring;
+mod barrier;
 mod fetch;
 mod handover;
 mod heads;

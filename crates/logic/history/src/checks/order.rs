@@ -2,12 +2,10 @@
 //! a key while a lock on it runs (ORD-2).
 //!
 //! Members acknowledge a record at once, or keep it until its lock ends. A response may be late, so a lock counts from
-//! the request. A deposed leader hands out records, but confirms nothing. So a lock counts only if its leader has
-//! confirmed a record of the same response.
+//! the request.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::shr_2::BRIEF_US;
 use crate::queue::{AckOutcome, AckType, Delivery, Receipt};
 use crate::totals::OrderTotals;
 use crate::violations::{Property, Violations};
@@ -39,8 +37,6 @@ struct Hold {
 #[derive(Debug, Default)]
 pub(crate) struct Order {
     keys: BTreeMap<u64, Vec<Hold>>,
-    /// The responses whose leader wasn't deposed.
-    proven: BTreeSet<Response>,
     /// The offsets with a dead letter.
     letters: BTreeSet<u64>,
 }
@@ -52,6 +48,13 @@ impl Response {
             member: delivery.member,
             leader: receipt.leader,
         }
+    }
+}
+
+impl Hold {
+    /// Whether the member certainly had the lock when it got the record.
+    fn is_locked(&self) -> bool {
+        self.response.got_us < self.until_us
     }
 }
 
@@ -68,12 +71,9 @@ impl Order {
         }
     }
 
-    pub(crate) fn on_acknowledged(&mut self, delivery: Delivery, ack_type: AckType, outcome: AckOutcome, us: u64) {
+    pub(crate) fn on_acknowledged(&mut self, delivery: Delivery, ack_type: AckType, outcome: AckOutcome) {
         let Some(receipt) = delivery.receipt else { return };
         let response = Response::of(delivery, receipt);
-        if outcome == AckOutcome::Confirmed && us.saturating_sub(delivery.asked_us) < BRIEF_US {
-            self.proven.insert(response);
-        }
         let mut holds = receipt
             .key
             .and_then(|key| self.keys.get_mut(&key))
@@ -93,7 +93,7 @@ impl Order {
     pub(crate) fn check(mut self, partition: u32, totals: &mut OrderTotals, violations: &mut Violations) {
         for mut holds in std::mem::take(&mut self.keys).into_values() {
             holds.sort_by_key(|it| it.response);
-            self.check_locks(partition, &holds, totals, violations);
+            Self::check_locks(partition, &holds, totals, violations);
             holds.sort_by_key(|it| it.offset);
             self.check_sequence(partition, &holds, totals, violations);
         }
@@ -121,12 +121,7 @@ impl Order {
     /// The last time at which a record was certainly unfinished.
     fn unfinished_us(&self, offset: u64, record: &[Hold]) -> u64 {
         let got_us = |hold: &Hold| hold.response.got_us;
-        let held_us = record
-            .iter()
-            .filter(|it| self.is_locked(it))
-            .map(got_us)
-            .max()
-            .unwrap_or(0);
+        let held_us = record.iter().filter(|it| it.is_locked()).map(got_us).max().unwrap_or(0);
         // Lost responses may have brought the record to its delivery limit, at any time.
         if self.letters.contains(&offset) {
             return held_us;
@@ -136,8 +131,8 @@ impl Order {
     }
 
     /// `holds` are those of one key, by time.
-    fn check_locks(&self, partition: u32, holds: &[Hold], totals: &mut OrderTotals, violations: &mut Violations) {
-        let mut later = holds.iter().filter(|it| self.is_locked(it));
+    fn check_locks(partition: u32, holds: &[Hold], totals: &mut OrderTotals, violations: &mut Violations) {
+        let mut later = holds.iter().filter(|it| it.is_locked());
         while let Some(kept) = later.find(|it| !it.is_answered) {
             let Some(next) = later.clone().find(|it| it.response.member != kept.response.member) else {
                 continue;
@@ -155,11 +150,6 @@ impl Order {
                 });
             }
         }
-    }
-
-    /// Whether the member certainly had the lock when it got the record.
-    fn is_locked(&self, hold: &Hold) -> bool {
-        hold.response.got_us < hold.until_us && self.proven.contains(&hold.response)
     }
 }
 
@@ -248,8 +238,12 @@ mod tests {
 
     #[test]
     fn a_key_that_went_on_before_the_accept_was_stored_is_found_when_the_record_returns() {
-        // The second case is a deposed leader, and the third a response that was under way for longer than its lock.
-        for (asked_ms, outcome, expected) in [(4_999, Confirmed, "ORD-1"), (4_999, Unknown, ""), (0, Confirmed, "")] {
+        // The third case is a response that was under way for longer than its lock.
+        for (asked_ms, outcome, expected) in [
+            (4_999, Confirmed, "ORD-1"),
+            (4_999, Unknown, "ORD-1"),
+            (0, Confirmed, ""),
+        ] {
             let responses = [
                 got(1, [2_001, 2_002], &[FIRST], Unknown),
                 got(2, [2_003, 2_004], &[SECOND], Unknown),
@@ -276,12 +270,12 @@ mod tests {
     }
 
     #[test]
-    fn a_new_leader_waits_for_a_lock_that_counts_from_the_request_and_deposed_leaders_are_exempt() {
+    fn a_new_leader_waits_for_a_lock_that_counts_from_the_request() {
         for (old, ms, new, expected, judged) in [
             (Confirmed, 1_900, Confirmed, "ORD-2", 1),
             (Confirmed, 2_000, Confirmed, "", 1),
-            (Unknown, 1_900, Confirmed, "", 0),
-            (Confirmed, 1_900, Unknown, "", 0),
+            (Unknown, 1_900, Confirmed, "ORD-2", 1),
+            (Confirmed, 1_900, Unknown, "ORD-2", 1),
         ] {
             let entries = history(&[
                 got(1, [0, 900], &KEPT, old),

@@ -1,14 +1,19 @@
 //! One member at a time holds a record, and a finished record isn't delivered again (SHR-2).
 //!
-//! A deposed leader hands out records until it learns of its successor, but it can't confirm an acknowledgement. So only
-//! confirmed deliveries count. A member whose lock has ended gets a confirmation, too, once the start offset has passed
-//! the record.
+//! A member whose lock has ended gets a confirmation, too, once the start offset has passed the record.
 
 use crate::queue::{AckType, Delivery, Finish, Slot};
 use crate::violations::{Property, Violations};
 
 /// Within this time no lock ends, and no leader is replaced and elected again.
-pub(super) const BRIEF_US: u64 = 1_000_000;
+const BRIEF_US: u64 = 1_000_000;
+
+/// Checks a delivery of one record.
+pub(crate) fn on_acquired(slot: &Slot, delivery: Delivery, violations: &mut Violations) {
+    if let Some(first) = slot.finish.filter(|first| delivery.asked_us > first.confirmed_us) {
+        violations.add(Property::Shr2, || words(delivery, "after it was finished by", first));
+    }
+}
 
 /// Checks a confirmed acknowledgement of one record.
 pub(crate) fn on_confirmed(
@@ -18,13 +23,7 @@ pub(crate) fn on_confirmed(
     us: u64,
     violations: &mut Violations,
 ) {
-    let Delivery {
-        member,
-        partition,
-        offset,
-        asked_us,
-        ..
-    } = delivery;
+    let Delivery { member, asked_us, .. } = delivery;
     let is_final = ack_type != AckType::Release;
     let Some(first) = slot.finish else {
         slot.finish = is_final.then_some(Finish {
@@ -34,19 +33,16 @@ pub(crate) fn on_confirmed(
         });
         return;
     };
-    let what = if asked_us > first.confirmed_us {
-        "after it was finished by"
-    } else if is_final && us.saturating_sub(asked_us.min(first.asked_us)) < BRIEF_US {
-        "at the same time as"
-    } else {
-        return;
-    };
-    violations.add(Property::Shr2, || {
-        format!(
-            "member {member} held offset {offset} of partition {partition} {what} member {}",
-            first.member
-        )
-    });
+    if is_final && asked_us <= first.confirmed_us && us.saturating_sub(asked_us.min(first.asked_us)) < BRIEF_US {
+        violations.add(Property::Shr2, || words(delivery, "at the same time as", first));
+    }
+}
+
+fn words(delivery: Delivery, when: &str, first: Finish) -> String {
+    format!(
+        "member {} held offset {} of partition {} {when} member {}",
+        delivery.member, delivery.offset, delivery.partition, first.member
+    )
 }
 
 #[cfg(test)]
@@ -56,7 +52,7 @@ mod tests {
     use crate::queue::script::{broken, held};
 
     #[test]
-    fn only_a_deposed_leader_delivers_a_finished_record() {
+    fn no_leader_delivers_a_finished_record() {
         for finish in [Accept, Reject] {
             let again = |outcome| {
                 [
@@ -65,7 +61,7 @@ mod tests {
                 ]
             };
             assert_eq!(broken(&again(Confirmed)), "SHR-2");
-            assert_eq!(broken(&again(Refused)), "");
+            assert_eq!(broken(&again(Refused)), "SHR-2");
         }
     }
 

@@ -12,21 +12,19 @@ pub(crate) fn on_acquired(delivery: Delivery, limit: u16, violations: &mut Viola
     }
 }
 
-/// Checks a confirmed acknowledgement of one record. Only that proves that the delivery wasn't a deposed leader's.
-pub(crate) fn on_confirmed(
-    slot: &mut Slot,
-    delivery: Delivery,
-    ack_type: AckType,
-    us: u64,
-    violations: &mut Violations,
-) {
+/// Checks a delivery of one record.
+pub(crate) fn check_count(slot: &Slot, delivery: Delivery, violations: &mut Violations) {
     let released = slot.released_count;
-    if delivery.delivery_count <= released && delivery.asked_us > slot.released_us {
+    if released > 0 && delivery.delivery_count <= released && delivery.asked_us > slot.released_us {
         violations.add(Property::Shr3, || {
             format!("{}, after delivery {released} was released", words(delivery))
         });
     }
-    if ack_type == AckType::Release && delivery.delivery_count > released {
+}
+
+/// Notes a confirmed acknowledgement of one record.
+pub(crate) fn on_confirmed(slot: &mut Slot, delivery: Delivery, ack_type: AckType, us: u64) {
+    if ack_type == AckType::Release && delivery.delivery_count > slot.released_count {
         (slot.released_count, slot.released_us) = (delivery.delivery_count, us);
     }
 }
@@ -58,7 +56,7 @@ mod tests {
             (Confirmed, 2, Confirmed, "SHR-3"),
             (Confirmed, 1, Confirmed, "SHR-3"),
             (Unknown, 2, Confirmed, ""),
-            (Confirmed, 1, Unknown, ""),
+            (Confirmed, 1, Unknown, "SHR-3"),
         ] {
             let entries = [held([1, 2], 2, Release, first), held([3, 4], count, Release, second)];
             assert_eq!(broken(&entries), expected, "{first:?} {count} {second:?}");

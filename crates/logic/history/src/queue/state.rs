@@ -92,6 +92,11 @@ impl Queue {
                 totals.acquired += u64::from(delivery.count);
                 totals.redelivered += u64::from(delivery.count) * u64::from(delivery.delivery_count > 1);
                 shr_3::on_acquired(delivery, self.delivery_limit, violations);
+                let slots = self.slots(delivery.partition, delivery.offset, delivery.count, offset_max)?;
+                for (offset, slot) in (delivery.offset..).zip(slots) {
+                    shr_2::on_acquired(slot, Delivery { offset, ..delivery }, violations);
+                    shr_3::check_count(slot, Delivery { offset, ..delivery }, violations);
+                }
                 self.end_waits(delivery, us, totals)?;
                 let lock_ms = self.lock_ms;
                 self.partition(delivery.partition)?.order.on_acquired(delivery, lock_ms);
@@ -104,11 +109,11 @@ impl Queue {
                     if outcome == AckOutcome::Confirmed {
                         let delivery = Delivery { offset, ..delivery };
                         shr_2::on_confirmed(slot, delivery, ack_type, us, violations);
-                        shr_3::on_confirmed(slot, delivery, ack_type, us, violations);
+                        shr_3::on_confirmed(slot, delivery, ack_type, us);
                     }
                 }
                 let order = &mut self.partition(partition)?.order;
-                order.on_acknowledged(delivery, ack_type, outcome, us);
+                order.on_acknowledged(delivery, ack_type, outcome);
                 *totals.counter(ack_type, outcome) += u64::from(delivery.count);
             }
             QueueEvent::MemberKilled(_) => totals.member_kills += 1,

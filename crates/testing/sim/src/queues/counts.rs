@@ -51,7 +51,7 @@ fn fault(story: &Story<'_>, tale: &Tale<'_>, earlier: &Delivery, later: &Deliver
     let was_released = releases.any(|ack| {
         story.precedes_deletion(tale.offset, ack.exchange)
             && story.follows(earlier.exchange, ack.exchange)
-            && story.follows(ack.exchange, later.exchange)
+            && story.precedes(ack.exchange, later.exchange)
     });
     was_released.then_some("was released, and delivered with the same count again")
 }

@@ -5,7 +5,6 @@ use super::course::LOCK_MS;
 use super::finished::may_finish_ms;
 use super::ledger::{AckType, Delivery, Outcome};
 use super::story::{Era, Story, Tale};
-use crate::epochs::Exchange;
 use crate::invariants::Violation;
 
 pub(super) fn check(story: &Story<'_>) -> Result<(), Violation> {
@@ -31,12 +30,9 @@ pub(super) fn check(story: &Story<'_>) -> Result<(), Violation> {
                 && tale
                     .deliveries
                     .iter()
-                    .any(|it| story.follows(ack.exchange, it.exchange))
+                    .any(|it| story.precedes(ack.exchange, it.exchange))
             {
                 return Err(story.broken("SHR-2", tale, "was finished, and delivered again"));
-            }
-            if is_final && is_acknowledged_again(story, tale, ack.exchange) {
-                return Err(story.broken("SHR-2", tale, "was finished, and a deposed leader confirmed it again"));
             }
             let was_unfinished = |era: Era| may_finish_ms(story, tale, era) > ack.exchange.ended_ms;
             if story.is_void(tale, ack) && story.era(ack.exchange).is_some_and(was_unfinished) {
@@ -45,24 +41,6 @@ pub(super) fn check(story: &Story<'_>) -> Result<(), Violation> {
         }
     }
     Ok(())
-}
-
-/// Whether a member got the record after `finish`, and the same leader confirmed its acknowledgement.
-///
-/// The delivery alone is allowed to a deposed leader. Its member can't tell it from a response that the network has delayed
-/// beyond the lock, which no barrier prevents.
-fn is_acknowledged_again(story: &Story<'_>, tale: &Tale<'_>, finish: Exchange) -> bool {
-    let is_later =
-        |it: Exchange| finish.ended_ms < it.sent_ms && story.era(finish).is_some_and(|era| story.era(it) == Some(era));
-    let mut late = tale.deliveries.iter().filter(|it| is_later(it.exchange));
-    late.any(|delivery| {
-        tale.acks.iter().any(|ack| {
-            (ack.member, ack.outcome) == (delivery.member, Outcome::Confirmed)
-                && ack.ack_type != AckType::Renew
-                && delivery.exchange.ended_ms <= ack.exchange.sent_ms
-                && story.has_one_leader(delivery.exchange, ack.exchange)
-        })
-    })
 }
 
 /// Whether the member of `first` certainly held the record when the same leader delivered it again.

@@ -9,8 +9,7 @@
 //!   `holders` (SHR-2), `counts` (SHR-3), `start_offset` (SHR-4), `finished` (SHR-1, SHR-5, SHR-6), `contents` (VIS),
 //!   and for an ordered queue `order` (ORD-1, ORD-2, ORD-4).
 //!
-//! A lost response leaves an outcome unknown, and a deposed leader hands out records until it is fenced. So each check
-//! reports only what no such order of events can explain.
+//! A lost response leaves an outcome unknown. So each check reports only what no order of events can explain.
 
 mod administrator;
 mod contents;

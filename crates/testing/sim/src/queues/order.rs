@@ -1,7 +1,7 @@
 //! The checks of a group with `klamm.share.order=key`.
 //!
 //! - (ORD-1) A record is delivered only after the end of each earlier record of its key is stored.
-//! - (ORD-2) No two members hold a key at one time. A leader is exempt once any node knows of its successor.
+//! - (ORD-2) No two members hold a key at one time.
 //! - (ORD-4) A member gets the log's record with its timestamp, key and headers. `session` checks a response's form.
 //!
 //! A new leader can't know the key of a deleted record. So a record counts only until its deletion is asked for.
@@ -93,8 +93,7 @@ fn check_locks(story: &Story<'_>, tales: &[&Tale<'_>], count: &dyn Fn(&'static s
     for &tale in tales {
         for &delivery in &tale.deliveries {
             let (exchange, until_ms) = (delivery.exchange, held_until_ms(story, tale, delivery));
-            // A deposed leader's lock is void, like that of a response which arrives after `until_ms` (see `holders`).
-            if exchange.ended_ms <= until_ms && story.was_newest(exchange) && story.era(exchange).is_some() {
+            if exchange.ended_ms <= until_ms && story.era(exchange).is_some() {
                 holds.push(Hold {
                     tale,
                     delivery,
@@ -146,10 +145,7 @@ fn held_until_ms(story: &Story<'_>, tale: &Tale<'_>, delivery: &Delivery) -> u64
         let is_later = exchange.sent_ms >= fetch.ended_ms;
         match (ack.ack_type, ack.outcome) {
             (AckType::Renew, Outcome::Confirmed)
-                if is_later
-                    && exchange.ended_ms < until_ms
-                    && story.was_newest(exchange)
-                    && story.has_one_leader(fetch, exchange) =>
+                if is_later && exchange.ended_ms < until_ms && story.has_one_leader(fetch, exchange) =>
             {
                 until_ms = exchange.sent_ms + story.queue.settings.lock_ms - 1;
             }

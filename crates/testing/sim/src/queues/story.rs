@@ -174,16 +174,14 @@ impl<'a> Story<'a> {
         self.epochs.of(self.id, exchange)
     }
 
-    /// Whether the leader that has handled a request certainly had no successor yet.
-    pub(super) fn was_newest(&self, exchange: Exchange) -> bool {
-        self.epochs.was_newest(self.id, exchange)
-    }
-
     /// Whether the leader that handled `later` must have known all that was stored for `earlier`.
     pub(super) fn follows(&self, earlier: Exchange, later: Exchange) -> bool {
-        earlier.ended_ms <= later.sent_ms
-            && self.epochs(earlier).end() <= self.epochs(later).start()
-            && self.era(earlier).is_some_and(|era| self.era(later) == Some(era))
+        self.precedes(earlier, later) && self.epochs(earlier).end() <= self.epochs(later).start()
+    }
+
+    /// Whether `later` was sent after the response to `earlier`, with no change of the group's offsets in between.
+    pub(super) fn precedes(&self, earlier: Exchange, later: Exchange) -> bool {
+        earlier.ended_ms <= later.sent_ms && self.era(earlier).is_some_and(|era| self.era(later) == Some(era))
     }
 
     /// Whether one leader has handled both requests, with the same state in its memory.
@@ -231,12 +229,12 @@ impl<'a> Story<'a> {
             .is_none_or(|deleted_ms| exchange.ended_ms < deleted_ms)
     }
 
-    /// Whether the newest leader has handled a request that was sent after the record's deletion was confirmed.
+    /// Whether a request was sent after the record's deletion was confirmed.
     pub(super) fn follows_deletion(&self, offset: Offset, exchange: Exchange) -> bool {
         let covers = |((partition, below), confirmed_ms): &(Position, u64)| {
             *partition == self.id.partition.0 && offset < *below && *confirmed_ms < exchange.sent_ms
         };
-        self.queue.confirmed_deletions.iter().any(covers) && self.was_newest(exchange)
+        self.queue.confirmed_deletions.iter().any(covers)
     }
 
     /// Describes a violation, with all that is known about the record.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use access::{Operation, Resource};
+use futures::future::join_all;
 use metadata::features::serves_share_groups;
 use queues::{AckFailure, CLOSING_EPOCH, PendingAck, SessionRequest, SessionTurn};
 use share::{AckBatch, check_batches};
@@ -126,11 +127,17 @@ impl<'a> MemberRequest<'a> {
         is_renew_ack: bool,
     ) -> Vec<AckAnswer> {
         let share_partitions = &self.broker.share_partitions;
+        let renewed = acknowledgements.partitions().into_iter().filter(|_| is_renew_ack);
+        let cut_off =
+            join_all(renewed.map(|id| async move { share_partitions.is_cut_off(id).await.then_some(id) })).await;
         let apply = |id: TopicIdPartition, batches: &[AckBatch<'_>]| {
             self.may_read(id).map_err(AckFailure::Code)?;
             check_batches(batches, is_renew_ack).map_err(AckFailure::Refused)?;
             if batches.is_empty() {
                 return Ok(PendingAck::default());
+            }
+            if cut_off.contains(&Some(id)) {
+                return Err(AckFailure::Code(ErrorCode::NotLeaderOrFollower));
             }
             share_partitions.acknowledge(turn, id, batches)
         };

@@ -7,7 +7,7 @@ use share::AckType::{Accept, Renew};
 use tokio::time::{Instant, sleep};
 use types::{ErrorCode, Offset};
 
-use super::queue::{GROUP, LOCK, Member, Queue, VERSION, WAIT, acquired, assert_waits, at_once, key, keyed};
+use super::queue::{GROUP, LOCK, Member, Queue, TOPIC, VERSION, WAIT, acquired, assert_waits, at_once, key, keyed};
 
 const FULL: u64 = LOCK.as_secs();
 
@@ -163,4 +163,21 @@ async fn a_broker_that_stops_delivers_nothing_and_waits_briefly_for_its_members(
     assert_eq!(tenures(&queue).await, Tenures { opened: 1, closed: 1 });
     queue.move_leader(2).await;
     assert!(is_told_of_the_move(&queue, &mut holder).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_nobody_confirms_delivers_nothing_and_renews_no_lock() {
+    let queue = Queue::new().await;
+    let level = metadata::proto::ClusterLevel { level: 6 };
+    queue.lone.replay(level.into()).await;
+    queue.produce(2).await;
+    let (mut holder, mut other) = (queue.member("holder"), queue.member("other"));
+    assert_eq!(holder.fetch(1).await, [(0, 0, 1)]);
+    // The follower is silent, so it may be leading by now.
+    queue.change(TOPIC, None, vec![1, 2]).await;
+    assert_eq!(other.fetch(1).await, []);
+    assert_eq!(holder.acknowledge(0, 0, Renew).await, ErrorCode::NotLeaderOrFollower);
+    queue.change(TOPIC, None, vec![1]).await;
+    assert_eq!(other.fetch(1).await, [(1, 1, 1)]);
+    holder.must(Renew, 0, 0).await;
 }
