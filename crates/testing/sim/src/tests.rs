@@ -96,9 +96,15 @@ pub(crate) fn assert_found(
     start_log();
     let broken = |seed, bug| run_with(Scenario { bug, ..scenario(seed) }, 1, middle).violation;
     let finds = |seed| {
-        broken(seed, Some(bug))
-            .filter(|it| promises.contains(&it.id))
-            .map(|it| (seed, it.why))
+        let Violation { id, why } = broken(seed, Some(bug))?;
+        if !promises.contains(&id) {
+            println!(
+                "{bug:?}: seed {seed} breaks {id} instead: {}",
+                why.lines().next().unwrap_or_default()
+            );
+            return None;
+        }
+        Some((seed, why))
     };
     let found = (seed..seed + 40).find_map(finds);
     let (seed, why) = found.unwrap_or_else(|| panic!("{bug:?} wasn't found"));
@@ -368,7 +374,8 @@ fn look_for(bug: Bug) -> (u64, &'static [&'static str]) {
         // This bug can also violate LIVE. If an acknowledgement is counted for the wrong follower, the right follower
         // gets no credit for it and never joins the ISR.
         Bug::CountOldStreamsAck => (60, &["ACK", "VIS", "HW-1", "HW-2", "HW-3", "LIVE"]),
-        Bug::SkipEpochCheck => (60, &["ACK", "VIS", "HW-1", "HW-2", "HW-3", "FAULT", "LIVE"]),
+        // In a compacted topic, replicas with different records at one offset violate COMPACT.
+        Bug::SkipEpochCheck => (60, &["ACK", "VIS", "HW-1", "HW-2", "HW-3", "FAULT", "LIVE", "COMPACT"]),
         Bug::VoteWithoutSync => (120, &["META", "FAULT"]),
         Bug::IgnoreMaximalIsr => (120, &["ACK", "VIS", "HW-3"]),
         Bug::RiseUnderMinIsr => (60, &["HW-3"]),
@@ -419,7 +426,9 @@ fn every_deliberate_bug_is_found() {
         });
         println!(
             "{bug:?}: {:?}",
-            found.as_ref().map(|(seed, violation)| (seed, violation.id))
+            found
+                .as_ref()
+                .map(|(seed, violation)| (seed, violation.id, violation.why.lines().next()))
         );
         if found.is_none_or(|(_, violation)| !promises.contains(&violation.id)) {
             missed.push(bug);

@@ -6,6 +6,7 @@ use super::chaos;
 use super::course::{CHECKS_MS, DAY_MS};
 use super::deposit::Deposit;
 use crate::faults::Fault;
+use crate::invariants::Violation;
 use crate::run::run_with;
 use crate::tests::{assert_found, run_one_seed_twice, run_seeds};
 use crate::world::{Scenario, World};
@@ -20,11 +21,30 @@ fn clocks_seeds() {
     run_seeds(Scenario::with_clocks, 6, "one_clocks_seed");
 }
 
+/// Each node in turn stores times while its clock is behind. Then it is killed, and its successors judge those times.
+fn take_over_from_slow_clocks(world: &mut World) -> Result<(), Violation> {
+    for (node, name) in [(1, "first"), (2, "second"), (3, "third")] {
+        world.set_clock(node, -8 * DAY_MS);
+        world.run_for(CHECKS_MS)?;
+        let deposit = Deposit::make(world, name)?;
+        world.inflict(Fault::Kill(vec![(node, CHECKS_MS)]))?;
+        world.set_clock(node, 0);
+        world.run_for(4 * CHECKS_MS)?;
+        deposit.check(world)?;
+    }
+    Ok(())
+}
+
 #[test]
 fn deliberate_bugs_of_clocks_are_found() {
-    for (bug, seed) in [(Bug::ExpiryByOwnClock, 1), (Bug::StoredTimesByOwnClock, 34)] {
-        assert_found(bug, &["TIME"], seed, Scenario::with_clocks, chaos);
-    }
+    let found = |bug, promises: &[&str], middle| assert_found(bug, promises, 1, Scenario::with_clocks, middle);
+    found(Bug::ExpiryByOwnClock, &["TIME"], chaos);
+    // A transactional id that expires at once gives its producer an unexpected error, which is a FAULT.
+    found(
+        Bug::StoredTimesByOwnClock,
+        &["TIME", "FAULT"],
+        take_over_from_slow_clocks,
+    );
 }
 
 #[test]
