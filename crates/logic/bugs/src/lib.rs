@@ -48,6 +48,8 @@ pub enum Bug {
     NoVerificationGuard,
     /// A late KIP-890 marker of the previous transaction ends the open transaction, which has the same producer epoch.
     EqualEpochMarker,
+    /// The same for a KIP-98 marker that the coordinator has sent again.
+    LateMarker,
     /// The coordinator aborts a transaction without bumping the producer epoch.
     NoRaiseAtAbort,
     /// The coordinator sends markers before its PrepareCommit or PrepareAbort record is committed.

@@ -23,6 +23,7 @@ mod follower;
 mod isr;
 mod last_offsets;
 mod last_stable_offset;
+mod late_markers;
 mod leader;
 mod moved_log;
 mod nearest_replica;

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use records::{BatchHeader, NO_SEQUENCE};
 use types::{ProducerIdAndEpoch, TimestampMs, TransactionMarker, TransactionVersion};
 
+use crate::late_markers::RetriedMarkers;
 use crate::producer_state::{ProducerStates, SequenceError, check_producer_epoch};
 
 const GUARDS_MAX: usize = 100_000;
@@ -38,15 +39,16 @@ struct Verification {
 pub struct TransactionGuards {
     waiting: BTreeMap<ProducerIdAndEpoch, Verification>,
     next: u64,
-    /// The lowest guard number that can still be valid. [`Self::clear`] has removed all guards below it.
+    /// The lowest guard number that can still be valid. All guards below it were removed at once.
     first_valid: u64,
+    retried: RetriedMarkers,
 }
 
 impl TransactionGuards {
-    /// The number of guards.
+    /// The number of guards and remembered markers.
     #[must_use]
     pub fn count(&self) -> usize {
-        self.waiting.len()
+        self.waiting.len() + self.retried.count()
     }
 
     /// Starts a transaction's verification with the coordinator, and returns the guard for it. Returns `None` if the
@@ -73,7 +75,7 @@ impl TransactionGuards {
         if self.waiting.len() >= GUARDS_MAX {
             // Drop all pending verifications at the limit. Without a limit, producers that the coordinator refuses
             // could fill the broker's memory. Valid producers will retry.
-            self.clear();
+            self.revoke_all();
         }
         let guard = VerificationGuard(self.next);
         self.next += 1;
@@ -140,9 +142,22 @@ impl TransactionGuards {
         self.waiting.remove(&producer_of(header));
     }
 
+    /// Checks that a marker isn't a late copy from the producer's previous transaction (`late_markers`).
+    ///
+    /// # Errors
+    /// A later attempt of the coordinator is in the log.
+    pub fn check_marker(&self, marker: &TransactionMarker) -> Result<(), SequenceError> {
+        if self.retried.is_late(marker) && !bugs::is_planted(bugs::Bug::LateMarker) {
+            let producer_id = marker.producer.id;
+            return Err(SequenceError::VerificationOutdated { producer_id });
+        }
+        Ok(())
+    }
+
     /// Revokes the producer's guards after a marker. With transaction version 2, a guard with the marker's producer
     /// epoch remains valid, because it belongs to the next transaction (KAFKA-18654).
-    pub fn on_marker(&mut self, marker: &TransactionMarker) {
+    pub fn on_marker(&mut self, marker: &TransactionMarker, now: TimestampMs) {
+        self.retried.on_appended(marker, now);
         let oldest = ProducerIdAndEpoch::new(marker.producer.id.0, i16::MIN);
         while let Some((&older, _)) = self.waiting.range(oldest..marker.producer).next() {
             self.waiting.remove(&older);
@@ -154,12 +169,18 @@ impl TransactionGuards {
 
     /// Removes all guards, because the leadership has ended.
     pub fn clear(&mut self) {
+        self.retried = RetriedMarkers::default();
+        self.revoke_all();
+    }
+
+    fn revoke_all(&mut self) {
         self.waiting.clear();
         self.first_valid = self.next;
     }
 
     /// Removes the verifications that were last requested at least `expiration_ms` ago.
     pub fn expire(&mut self, now: TimestampMs, expiration_ms: i64) {
+        self.retried.expire(now, expiration_ms);
         self.waiting
             .retain(|_, waiting| now.since(waiting.asked_at) < expiration_ms);
     }

@@ -23,5 +23,5 @@ pub use ids::{
 };
 pub use offsets::{EpochEnd, FetchPosition, Offset, TimestampMs};
 pub use topic::{PartitionIndex, TopicIdPartition, TopicName, TopicNameError, TopicPartition};
-pub use transaction::{ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
+pub use transaction::{MarkerAttempt, ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
 pub use uuid::Uuid;

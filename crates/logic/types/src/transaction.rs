@@ -1,6 +1,6 @@
 //! The values that transaction coordinators and partition leaders exchange.
 
-use crate::{ProducerEpoch, ProducerId};
+use crate::{Offset, ProducerEpoch, ProducerId};
 
 /// A producer id with its epoch. Together they identify one instance of a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -55,4 +55,15 @@ pub struct TransactionMarker {
     pub coordinator_epoch: i32,
     /// The version of the transaction protocol that ended the transaction.
     pub version: TransactionVersion,
+    /// Orders the coordinator's copies of a marker. `None` if the sender doesn't number them.
+    pub attempt: Option<MarkerAttempt>,
+}
+
+/// One attempt of a coordinator to send a marker. For one producer and coordinator epoch, later attempts compare greater.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct MarkerAttempt {
+    /// The offset of the transaction's PrepareCommit or PrepareAbort record.
+    pub prepared_at: Offset,
+    /// How often the coordinator has tried to send this marker before.
+    pub retries: u32,
 }

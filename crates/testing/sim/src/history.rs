@@ -90,8 +90,7 @@ struct Entries {
     written: BTreeMap<(i32, String), Fate>,
     consumed: Vec<Consumed>,
     oddity: Option<(&'static str, String)>,
-    /// Batches that were refused as out of order. Only a deposed leader that hasn't learned of its successor yet may
-    /// refuse such a batch.
+    /// Batches that were refused as out of order.
     refusals: Vec<SequenceRefusal>,
     /// The number of acknowledged values in each partition.
     acked: BTreeMap<i32, u64>,

@@ -33,9 +33,9 @@ pub(crate) enum ApiFault {
     /// can get no producer id. Without this connection, the client asks another broker.
     #[error("this broker reaches no active controller, so the client must ask another broker")]
     Stranded,
-    /// The client must repeat its EndTxn on a new connection.
-    #[error("an EndTxn on an old connection may belong to the producer's previous transaction")]
-    LateEndTxn,
+    /// The client must repeat its EndTxn or its offset commit on a new connection.
+    #[error("a request on an old connection may be a late copy, so the client must repeat it")]
+    LateCopy,
     /// A Produce request has waited for a disk until its timeout. Nothing of it was appended.
     #[error("a produce request timed out while it waited for a slow or stalled disk")]
     DiskBusy,

@@ -133,7 +133,7 @@ impl Connection {
         self.log(&end);
         if matches!(
             end,
-            End::Misdirected | End::Session(_) | End::Fault(ApiFault::Stranded | ApiFault::Closed)
+            End::Misdirected | End::Session(_) | End::Fault(ApiFault::Stranded | ApiFault::Closed | ApiFault::LateCopy)
         ) {
             // The kernel resets a socket that is closed with unread input, and discards the responses on their way.
             let drain = async {

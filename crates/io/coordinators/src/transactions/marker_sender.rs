@@ -18,8 +18,8 @@ use super::outcomes::StoredFor;
 /// The first and the longest pause between attempts to send a marker. The pause doubles, and new metadata ends it
 /// early.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
-/// A warning is logged after this many failed attempts to write a marker. That is after about ten seconds.
-const WARN_AT_ATTEMPT: u64 = 25;
+/// A warning is logged when this retry of a marker has failed. That is after about ten seconds.
+const WARN_AT_RETRY: u32 = 24;
 
 impl TransactionCalls {
     /// Starts to send the markers of one transaction. `shard` is the transaction's partition of `__transaction_state`.
@@ -40,18 +40,23 @@ impl TransactionCalls {
         let pending = &self.metrics.pending_markers;
         pending.inc();
         let (mut pause, mut images) = (PAUSES.0, self.leaders.image_changes());
-        for attempt in 1.. {
+        let mut is_written = false;
+        for retries in 0.. {
             let coordinator = self.leaders.leadership(TRANSACTIONS_TOPIC, shard);
             if coordinator.is_none_or(|coordinator| coordinator.epoch.0 != job.marker.coordinator_epoch) {
                 break;
             }
             let delivered = async {
-                self.send(job, to, stored).await?;
+                // Once the coordinator may know of the marker, the next transaction may have begun.
+                if !is_written {
+                    self.send(job, to, stored, retries).await?;
+                    is_written = true;
+                }
                 let written = TransactionRequest::MarkerWritten(Arc::clone(job), to.clone());
                 self.coordinator.ask(&job.transactional_id, written).await
             };
             let Err(error) = delivered.await else { break };
-            if attempt == WARN_AT_ATTEMPT {
+            if retries == WARN_AT_RETRY {
                 let transactional_id = &*job.transactional_id;
                 logging::warn!(transactional_id, topic = %to.topic, partition = %to.partition, %error,
                     "failed to write a transaction marker, retrying");
@@ -62,7 +67,13 @@ impl TransactionCalls {
         pending.dec();
     }
 
-    async fn send(&self, job: &MarkerJob, to: &TopicPartition, stored: &StoredFor) -> Result<(), ErrorCode> {
+    async fn send(
+        &self,
+        job: &MarkerJob,
+        to: &TopicPartition,
+        stored: &StoredFor,
+        retries: u32,
+    ) -> Result<(), ErrorCode> {
         let (marker, named) = (job.marker, self.to_message(to));
         let Some(leader) = self.leaders.leadership(to.topic.as_str(), to.partition) else {
             return self.do_without_marker(job, to, stored).await;
@@ -75,6 +86,8 @@ impl TransactionCalls {
             committed: marker.committed,
             coordinator_epoch: marker.coordinator_epoch,
             is_tracked: !job.topic_ids.is_empty(),
+            prepared_at: Some(job.prepared_at.0),
+            retries,
         };
         match self
             .call(leader, marker.producer, marker.version, Call::WriteMarker(write))

@@ -12,8 +12,8 @@ use rpc::proto::{FoundResult, NamedPartition, TransactionCall, TransactionReply}
 use rpc::{Link, TransactionService};
 use tokio::time::timeout;
 use types::{
-    ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicIdPartition, TopicPartition,
-    TransactionMarker, TransactionVersion,
+    ErrorCode, LeaderEpoch, MarkerAttempt, Offset, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicIdPartition,
+    TopicPartition, TransactionMarker, TransactionVersion,
 };
 
 use super::TransactionCalls;
@@ -63,6 +63,10 @@ impl TransactionCalls {
                     committed: write.committed,
                     coordinator_epoch: write.coordinator_epoch,
                     version,
+                    attempt: write.prepared_at.map(|offset| MarkerAttempt {
+                        prepared_at: Offset(offset),
+                        retries: write.retries,
+                    }),
                 };
                 let leader_epoch = Some(LeaderEpoch(write.leader_epoch));
                 self.end_revived_before(&marker, &named, write.is_tracked).await?;

@@ -201,7 +201,7 @@ impl Partition {
         match kind {
             BatchKind::Records(None) | BatchKind::Unwanted | BatchKind::RecordsAt(_) => {}
             BatchKind::Records(Some(_)) => state.guards.on_append(&header),
-            BatchKind::Marker(marker, _) => state.guards.on_marker(marker),
+            BatchKind::Marker(marker, _) => state.guards.on_marker(marker, now),
         }
         let (appended, wakes, flush) = state.on_appended(acks, &decided).ok_or(AppendError::NotLeader)?;
         drop(state);
@@ -314,7 +314,10 @@ impl State {
                 let producer_id = expected.producer_id;
                 return Err(AdmissionRefusal::from(SequenceError::VerificationOutdated { producer_id }).into());
             }
-            BatchKind::Marker(marker, _) => admit_marker(leader, producers, &attempt, marker)?,
+            BatchKind::Marker(marker, _) => {
+                self.guards.check_marker(marker).map_err(AdmissionRefusal::from)?;
+                admit_marker(leader, producers, &attempt, marker)?
+            }
         };
         if let Admission::Duplicate {
             base_offset,

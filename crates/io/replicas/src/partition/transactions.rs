@@ -125,6 +125,7 @@ impl Partition {
             committed,
             coordinator_epoch: open.coordinator_epoch.max(0),
             version: TransactionVersion::V1,
+            attempt: None,
         };
         self.append_as(
             BatchKind::Marker(&marker, Some(open)),

@@ -62,6 +62,7 @@ impl Leader {
             committed: false,
             coordinator_epoch: 0,
             version: self.version,
+            attempt: None,
         };
         self.partition
             .append_marker(&marker, None)

@@ -65,15 +65,6 @@ impl Group {
         }
     }
 
-    pub(crate) fn has_member(&self, member_id: &str) -> bool {
-        match self {
-            Self::Classic(group) => group.members.contains_key(member_id),
-            Self::Consumer(group) => group.members.contains_key(member_id),
-            Self::Share(group) => group.members.contains_key(member_id),
-            Self::Streams(group) => group.members.contains_key(member_id),
-        }
-    }
-
     /// Whether the group is in the state Empty, in which it may be deleted.
     pub(crate) fn is_empty(&self) -> bool {
         match self {

@@ -22,6 +22,7 @@ mod undo;
 
 pub use activity::ReadPace;
 pub use classic::GroupState;
+pub use commit_connections::{CommitOrigin, LATE_COMMIT};
 pub use config::GroupConfig;
 pub use consumer::{
     AssignorKind, ClusterView, ConsumerGroupState, GroupOverrides, KeptView, MirroredTopic, Successor, TopicFilter,

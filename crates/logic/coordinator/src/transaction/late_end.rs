@@ -16,7 +16,10 @@ impl Entry {
     pub(super) fn is_late_end(&mut self, operation: &ProducerOperation) -> bool {
         match operation {
             ProducerOperation::Add(add) if self.metadata.check_owner(add.producer).is_ok() => {
-                self.oldest_end = self.oldest_end.max(add.connection);
+                // In a transaction that an earlier coordinator began, this request may itself be a late copy.
+                if self.oldest_end.is_some() || self.metadata.state != TransactionState::Ongoing {
+                    self.oldest_end = self.oldest_end.max(add.connection);
+                }
                 false
             }
             ProducerOperation::End(end)

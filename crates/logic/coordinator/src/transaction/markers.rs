@@ -44,6 +44,7 @@ impl TransactionShard {
                 committed: entry.metadata.state == TransactionState::PrepareCommit,
                 coordinator_epoch: self.coordinator_epoch.0,
                 version: entry.metadata.version,
+                attempt: None,
             };
             let partitions = entry.metadata.partitions.iter().cloned().collect();
             jobs.push(MarkerJob {

@@ -11,7 +11,7 @@ use coordinator::{CoordinatorRecord, CoordinatorShard, Reply, ReplyToken, ShardE
 use rand::RngExt;
 use types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 
-use super::events::{Caller, Event, Events};
+use super::events::{Caller, Event, Events, SentMarker};
 use crate::Violation;
 
 const ID: &str = "id";
@@ -168,7 +168,13 @@ impl CoordinatorLog {
         }
         for job in self.shard.take_marker_jobs().into_iter().map(Arc::new) {
             for partition in &job.partitions {
-                events.send(Event::Marker(Arc::clone(&job), partition.clone()));
+                events.send(Event::Marker(SentMarker {
+                    job: Arc::clone(&job),
+                    to: partition.clone(),
+                    retries: 0,
+                    leader_epoch: events.leader_epoch,
+                    is_abandoned: false,
+                }));
             }
         }
         Ok(())

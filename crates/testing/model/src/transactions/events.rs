@@ -9,17 +9,6 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use types::{ErrorCode, ProducerIdAndEpoch, TimestampMs, TopicPartition, TransactionVersion};
 
-/// The messages that may arrive a second time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LateCopies {
-    /// No message arrives twice.
-    None,
-    /// Only EndTxn requests may arrive twice.
-    EndTxn,
-    /// Any request, response or marker may arrive twice.
-    All,
-}
-
 /// Identifies one request of one producer instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Call {
@@ -38,6 +27,18 @@ pub(super) struct Batch {
     pub(super) transaction: usize,
 }
 
+/// One attempt to send a marker.
+#[derive(Debug, Clone)]
+pub(super) struct SentMarker {
+    pub(super) job: Arc<MarkerJob>,
+    pub(super) to: TopicPartition,
+    pub(super) retries: u32,
+    /// The number of elections before it was sent.
+    pub(super) leader_epoch: u32,
+    /// Whether the coordinator has stopped waiting for the reply, and has sent the next attempt.
+    pub(super) is_abandoned: bool,
+}
+
 /// The sender of a request to the coordinator.
 #[derive(Debug, Clone)]
 pub(super) enum Caller {
@@ -53,7 +54,7 @@ pub(super) enum Event {
     /// The leader gets the coordinator's confirmation.
     Verified(Batch, VerificationGuard),
     Response(Call, Result<ProducerIdAndEpoch, ErrorCode>),
-    Marker(Arc<MarkerJob>, TopicPartition),
+    Marker(SentMarker),
     MarkerWritten(Arc<MarkerJob>, TopicPartition),
     /// The next record of the coordinator's log is committed.
     Replicated,
@@ -74,29 +75,30 @@ pub(super) struct Events {
     pub(super) now: TimestampMs,
     due: BTreeMap<(TimestampMs, u32), Event>,
     serial: u32,
-    copies: LateCopies,
+    /// The leader epoch of all partitions.
+    pub(super) leader_epoch: u32,
 }
 
 impl Events {
-    pub(super) fn new(seed: u64, copies: LateCopies) -> Self {
+    pub(super) fn new(seed: u64) -> Self {
         Self {
             dice: StdRng::seed_from_u64(seed),
             now: TimestampMs(0),
             due: BTreeMap::new(),
             serial: 0,
-            copies,
+            leader_epoch: 0,
         }
     }
 
-    /// Sends a message with a random delay. Some delays are longer than a whole transaction.
-    pub(super) fn send(&mut self, event: Event) {
-        let may_copy = match self.copies {
-            LateCopies::None => false,
-            LateCopies::EndTxn => matches!(event, Event::Request(_, ProducerOperation::End(_))),
-            LateCopies::All => true,
-        };
-        if may_copy && self.dice.random_ratio(1, 4) {
-            self.within(600, event.clone());
+    /// Sends a message with a random delay, and sometimes a late copy. Some delays are longer than a whole transaction.
+    pub(super) fn send(&mut self, mut event: Event) {
+        if self.dice.random_ratio(1, 4) {
+            let mut copy = event.clone();
+            if let (Event::Marker(first), Event::Marker(retry)) = (&mut copy, &mut event) {
+                first.is_abandoned = true;
+                retry.retries += 1;
+            }
+            self.within(600, copy);
         }
         let is_slow = self.dice.random_ratio(1, 12);
         self.within(if is_slow { 400 } else { 10 }, event);

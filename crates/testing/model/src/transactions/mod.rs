@@ -18,5 +18,4 @@ mod run;
 #[cfg(test)]
 mod tests;
 
-pub use events::LateCopies;
 pub use run::{Plan, Totals, run};

@@ -94,10 +94,11 @@ impl PartitionLog {
             coordinator_epoch: marker.coordinator_epoch,
         };
         let version = if marker.version == V2 { 2 } else { 1 };
-        if let Err(error) = self.producers.check_marker(&header, &control, version) {
+        let checked = self.guards.check_marker(marker);
+        if let Err(error) = checked.and_then(|()| self.producers.check_marker(&header, &control, version)) {
             return matches!(error, SequenceError::InvalidProducerEpoch { .. });
         }
-        self.guards.on_marker(marker);
+        self.guards.on_marker(marker, NOW);
         if let Some(ended) = self.producers.on_marker(&header, &control, NOW) {
             self.ended.on_marker(&ended);
         }

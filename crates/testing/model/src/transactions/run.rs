@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use coordinator::CoordinatorShard;
 use rand::RngExt;
-use types::{TimestampMs, TopicPartition, TransactionVersion};
+use types::{MarkerAttempt, TimestampMs, TopicPartition, TransactionMarker, TransactionVersion};
 
 use super::checks::{History, Stage};
 use super::coordinator_log::CoordinatorLog;
-use super::events::{Event, Events, LateCopies};
+use super::events::{Event, Events, SentMarker};
 use super::instance::Instance;
 use super::partition_log::PartitionLog;
 use crate::Violation;
@@ -23,8 +23,6 @@ const LAST_TIMER: TimestampMs = TimestampMs(60_000);
 pub struct Plan {
     /// The transaction protocol of all instances. With `None`, each instance picks one at random.
     pub version: Option<TransactionVersion>,
-    /// The messages that may arrive twice.
-    pub copies: LateCopies,
 }
 
 /// Statistics of a run without violations.
@@ -53,7 +51,7 @@ pub(super) struct Run {
 /// # Errors
 /// The first violated guarantee, with the events that led to it.
 pub fn run(plan: Plan, seed: u64) -> Result<Totals, Violation> {
-    let mut events = Events::new(seed, plan.copies);
+    let mut events = Events::new(seed);
     events.within(1, Event::Start);
     for (fault, most) in [(Event::Start, 4), (Event::Failover, 6), (Event::Election, 4)] {
         for _ in 0..events.dice.random_range(0..=most) {
@@ -128,12 +126,34 @@ impl Run {
                     .or_default()
                     .on_verified(&batch, Some(guard)),
             ),
-            Event::Marker(job, name) => {
-                if partitions.entry(name.clone()).or_default().on_marker(&job.marker) {
-                    events.send(Event::MarkerWritten(job, name));
+            Event::Marker(sent) if sent.leader_epoch != events.leader_epoch => {
+                if !sent.is_abandoned {
+                    let (retries, leader_epoch) = (sent.retries + 1, events.leader_epoch);
+                    events.send(Event::Marker(SentMarker {
+                        retries,
+                        leader_epoch,
+                        ..sent
+                    }));
                 }
             }
-            Event::Election => partitions.values_mut().for_each(|partition| partition.guards.clear()),
+            Event::Marker(SentMarker {
+                job,
+                to,
+                retries,
+                is_abandoned,
+                ..
+            }) => {
+                let prepared_at = job.prepared_at;
+                let attempt = Some(MarkerAttempt { prepared_at, retries });
+                let marker = TransactionMarker { attempt, ..job.marker };
+                if partitions.entry(to.clone()).or_default().on_marker(&marker) && !is_abandoned {
+                    events.send(Event::MarkerWritten(job, to));
+                }
+            }
+            Event::Election => {
+                events.leader_epoch += 1;
+                partitions.values_mut().for_each(|partition| partition.guards.clear());
+            }
             Event::Start => {
                 let version = self
                     .plan

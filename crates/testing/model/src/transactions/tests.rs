@@ -4,17 +4,11 @@
 use bugs::Bug;
 use types::TransactionVersion::{V1, V2};
 
-use super::{LateCopies, Plan, Totals, run};
+use super::{Plan, Totals, run};
 
 const SEEDS: u64 = 1_000;
-const FIRST: Plan = Plan {
-    version: Some(V1),
-    copies: LateCopies::None,
-};
-const SECOND: Plan = Plan {
-    version: Some(V2),
-    copies: LateCopies::All,
-};
+const FIRST: Plan = Plan { version: Some(V1) };
+const SECOND: Plan = Plan { version: Some(V2) };
 
 fn assert_kept(plan: Plan) {
     let kept =
@@ -37,7 +31,7 @@ fn assert_broken(plan: Plan, bug: Option<Bug>, promise: &str) {
 }
 
 #[test]
-fn the_first_protocol_keeps_the_promises_without_late_copies() {
+fn the_first_protocol_keeps_the_promises_with_late_copies_of_all_messages() {
     assert_kept(FIRST);
 }
 
@@ -48,14 +42,7 @@ fn the_second_protocol_keeps_the_promises_with_late_copies_of_all_messages() {
 
 #[test]
 fn instances_of_both_protocols_share_a_transactional_id() {
-    assert_kept(Plan { version: None, ..FIRST });
-}
-
-#[test]
-fn a_late_end_txn_tears_no_transaction() {
-    let copies = LateCopies::EndTxn;
-    assert_kept(Plan { copies, ..FIRST });
-    assert_kept(Plan { copies, ..SECOND });
+    assert_kept(Plan { version: None });
 }
 
 /// The bugs that need a disk or a group coordinator are left to the simulation.
@@ -65,6 +52,7 @@ fn deliberate_bugs_of_the_protocol_are_found() {
         (Bug::StableAtHighWatermark, SECOND, "TXN-5"),
         (Bug::NoVerificationGuard, FIRST, "TXN-5"),
         (Bug::EqualEpochMarker, SECOND, "TXN-1"),
+        (Bug::LateMarker, FIRST, "TXN-1"),
         (Bug::NoRaiseAtAbort, FIRST, "TXN-1"),
         (Bug::MarkersBeforeCommit, FIRST, "TXN-1"),
         (Bug::CompleteWithoutMarker, SECOND, "TXN-5"),

@@ -254,7 +254,7 @@ impl Producer {
     }
 }
 
-/// Whether a valid batch may get this error. A deposed leader may not know the producer's last sequence.
+/// Whether a valid batch may get this error.
 fn is_retriable(code: ErrorCode) -> bool {
     matches!(
         code,

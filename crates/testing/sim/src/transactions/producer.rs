@@ -1,9 +1,5 @@
 //! One instance of a transactional producer. It uses either the original transaction protocol (KIP-98) or version 2
 //! (KIP-890).
-//!
-//! With KIP-98, a delayed duplicate of a request can become part of the next transaction, as in Kafka. So after it has
-//! retried a request, this producer bumps its epoch before the next transaction (KIP-360). `crates/testing/model`
-//! demonstrates this flaw of the protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -66,12 +62,9 @@ impl Producer {
         Self::new(self.router.another(), self.id)
     }
 
-    /// Calls InitProducerId if the instance has no epoch yet, or a request under the KIP-98 protocol got no response.
-    ///
-    /// That protocol keeps the epoch from one transaction to the next. So a late copy of a request has the same bytes as
-    /// a request of the next transaction, and no broker can tell them apart.
+    /// Calls InitProducerId if the instance has no epoch yet.
     pub(super) async fn prepare(&mut self) -> Result<(), ErrorCode> {
-        if self.identity == ProducerIdAndEpoch::NONE || (self.version == V1 && self.router.has_unanswered) {
+        if self.identity == ProducerIdAndEpoch::NONE {
             self.init().await?;
         }
         Ok(())
@@ -253,7 +246,6 @@ impl Producer {
     fn continue_as(&mut self, id: i64, epoch: i16) {
         self.identity = ProducerIdAndEpoch::new(id, epoch);
         self.sequences.clear();
-        self.router.has_unanswered = false;
     }
 
     fn name(&self) -> TransactionalId {

@@ -38,8 +38,6 @@ pub(crate) enum Target {
 pub(crate) struct Router {
     pub(crate) client: Client,
     nodes: BTreeMap<Target, NodeId>,
-    /// Whether an attempt got no response. If so, a broker may still carry it out.
-    pub(super) has_unanswered: bool,
     /// Further errors that the caller handles itself.
     expected: &'static [ErrorCode],
 }
@@ -49,7 +47,6 @@ impl Router {
         Self {
             client: Client::new(clients, seed),
             nodes: BTreeMap::new(),
-            has_unanswered: false,
             expected: &[],
         }
     }
@@ -137,8 +134,6 @@ impl Router {
                     | ErrorCode::KafkaStorageError => {}
                     _ => self.odd(format!("node {node} answered API {} v{version} with {code}", R::KEY)),
                 }
-            } else {
-                self.has_unanswered = true;
             }
             self.nodes.remove(&target);
         }

@@ -140,7 +140,7 @@ impl Client {
         instance.initialize(self.number)?;
         self.wake_zombie();
         self.resume()?;
-        while !instance.may_have_late_requests() && !self.signals.give_up.load(Ordering::Relaxed) {
+        while !self.signals.give_up.load(Ordering::Relaxed) {
             if self.plan.must_move(Mover::Transactional(self.number)) {
                 return Ok(Exit::Moves);
             }

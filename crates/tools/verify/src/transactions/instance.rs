@@ -2,13 +2,13 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use history::{Decision, RecordId, TransactionEvent, TransactionId};
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
-use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::DeliveryResult;
 use rdkafka::producer::{BaseRecord, NoCustomPartitioner, Producer as _, ProducerContext, ThreadedProducer};
 use terminal::relay::CreateClient as _;
@@ -21,7 +21,7 @@ use crate::recorder::Recorder;
 
 /// The timeout of each librdkafka transaction call, such as commit.
 const CALL_TIMEOUT: Duration = TRANSACTION_TIMEOUT;
-/// If a call takes longer than this, librdkafka may have sent its request again on another connection.
+/// The wait for a first connection, and for a call that overruns its timeout.
 const SLOW_CALL: Duration = Duration::from_secs(1);
 
 /// One instance of a transactional producer, with its own producer epoch.
@@ -33,7 +33,6 @@ pub(super) struct Instance {
     /// The number of records in the current transaction.
     sent: u32,
     delivery_failed: Arc<AtomicBool>,
-    was_slow: bool,
 }
 
 impl Instance {
@@ -53,7 +52,6 @@ impl Instance {
             topic: plan.transactions_topic(),
             sent: 0,
             delivery_failed,
-            was_slow: false,
         })
     }
 
@@ -66,13 +64,6 @@ impl Instance {
         self.producer.init_transactions(CALL_TIMEOUT)?;
         self.recorder.transaction(TransactionEvent::Initialized(client));
         Ok(())
-    }
-
-    /// Whether a duplicate of an earlier request may still be in flight. librdkafka keeps its epoch between
-    /// transactions (KIP-98), so a broker would accept the duplicate in the next transaction. Starting a new producer
-    /// instance bumps the epoch, which fences the duplicate.
-    pub(super) fn may_have_late_requests(&self) -> bool {
-        self.was_slow
     }
 
     pub(super) fn begin(&mut self, id: TransactionId) -> Result<()> {
@@ -106,7 +97,7 @@ impl Instance {
     }
 
     /// Adds the reader's positions to the transaction, as the offsets to commit for the reader's group.
-    pub(super) fn send_offsets(&mut self, id: TransactionId, reader: &Reader) -> Result<()> {
+    pub(super) fn send_offsets(&self, id: TransactionId, reader: &Reader) -> Result<()> {
         let (offsets, group) = (reader.offsets()?, reader.group()?);
         self.recorder
             .transaction(TransactionEvent::OffsetsSent(id, reader.positions()));
@@ -115,19 +106,16 @@ impl Instance {
         std::thread::Builder::new()
             .spawn(move || answer.send(producer.send_offsets_to_transaction(&offsets, &group, CALL_TIMEOUT)))?;
         let timed_out = KafkaError::Global(RDKafkaErrorCode::OperationTimedOut);
-        self.timed(|_| {
-            answered
-                .recv_timeout(CALL_TIMEOUT + SLOW_CALL)
-                .unwrap_or(Err(timed_out))
-        })
+        let answer = answered.recv_timeout(CALL_TIMEOUT + SLOW_CALL);
+        Ok(answer.unwrap_or(Err(timed_out))?)
     }
 
-    pub(super) fn end(&mut self, id: TransactionId, decision: Decision) -> Result<()> {
+    pub(super) fn end(&self, id: TransactionId, decision: Decision) -> Result<()> {
         self.recorder.transaction(TransactionEvent::Ending(id, decision));
-        self.timed(|producer| match decision {
-            Decision::Commit => producer.commit_transaction(CALL_TIMEOUT),
-            Decision::Abort => producer.abort_transaction(CALL_TIMEOUT),
-        })?;
+        match decision {
+            Decision::Commit => self.producer.commit_transaction(CALL_TIMEOUT)?,
+            Decision::Abort => self.producer.abort_transaction(CALL_TIMEOUT)?,
+        }
         self.recorder.transaction(TransactionEvent::Ended(id));
         Ok(())
     }
@@ -137,13 +125,6 @@ impl Instance {
     pub(super) fn kill(self) {
         // If the thread can't be spawned, the producer is dropped on this thread instead.
         let _ = std::thread::Builder::new().spawn(move || drop(self));
-    }
-
-    fn timed(&mut self, call: impl FnOnce(&ThreadedProducer<Deliveries>) -> KafkaResult<()>) -> Result<()> {
-        let began = Instant::now();
-        call(&self.producer)?;
-        self.was_slow |= began.elapsed() > SLOW_CALL;
-        Ok(())
     }
 }
 

@@ -1,14 +1,16 @@
 //! Common code of the group APIs: sends requests to the group's coordinator, and converts strings from and to the
 //! protocol's types.
 
+use std::sync::atomic::Ordering;
+
 use access::{Operation, Resource};
-use coordinator::{GroupRequest, OffsetCommitResponse};
-use types::ErrorCode;
+use coordinator::{CommitOrigin, GroupRequest, LATE_COMMIT, OffsetCommitResponse};
+use types::{ErrorCode, ProducerId};
 use wire::messages::GroupId;
 use wire::protocol::StrBytes;
 
 use crate::apis::access::RequestAccess;
-use crate::apis::exchange::text;
+use crate::apis::exchange::{ApiFault, text};
 use crate::context::BrokerContext;
 
 /// The message for a client that may describe a group, but not all topics that are assigned in it.
@@ -48,6 +50,22 @@ pub(crate) fn commit_error(answer: &Result<OffsetCommitResponse, ErrorCode>, pos
         Ok(None) => ErrorCode::UnknownServerError,
         Err(error) => *error,
     }
+}
+
+/// What the coordinator needs to recognise a late copy of a commit.
+pub(super) fn commit_origin(broker: &BrokerContext, producer: Option<ProducerId>) -> CommitOrigin {
+    CommitOrigin {
+        next_connection: broker.apis.next_connection.load(Ordering::Relaxed),
+        producer,
+    }
+}
+
+/// Closes the connection of a commit that may be a late copy.
+pub(super) fn check_not_late(answer: &Result<OffsetCommitResponse, ErrorCode>) -> Result<(), ApiFault> {
+    if answer.is_ok() && commit_error(answer, 0) == LATE_COMMIT {
+        return Err(ApiFault::LateCopy);
+    }
+    Ok(())
 }
 
 /// Converts optional text from the wire.

@@ -9,7 +9,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use wire::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use wire::messages::{self, OffsetCommitResponse};
 
-use super::group_answers::{commit_error, owned};
+use super::group_answers::{check_not_late, commit_error, commit_origin, owned};
 use crate::apis::access::RequestAccess;
 use crate::apis::client_changes::ClientChanges;
 use crate::apis::exchange::{Handled, decode, is_expected, respond, topic_name, wire_topic};
@@ -44,11 +44,13 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             retention_time_ms: body.retention_time_ms,
             is_from_tool,
             connection: request.client.id,
+            origin: commit_origin(&broker, None),
             offsets,
         };
         // The connection reads no further request until this one is queued, so its commits keep their order (CONN-7).
         let turn = request.client.pending_append.try_lock();
         let answer = broker.groups.commit(asked, turn).await;
+        check_not_late(&answer)?;
         // Only partitions without an error were sent to the coordinator. Its results are in the same order.
         let open = topics
             .iter_mut()

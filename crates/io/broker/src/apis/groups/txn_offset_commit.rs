@@ -14,7 +14,7 @@ use types::{
 use wire::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use wire::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
-use super::group_answers::{commit_error, owned};
+use super::group_answers::{check_not_late, commit_error, commit_origin, owned};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
@@ -34,7 +34,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let body: TxnOffsetCommitRequest = decode(&header, request.body)?;
     let (mut topics, offsets) = check(&broker.shared.image.load(), &access, &body, version);
     if !offsets.is_empty() {
-        let result = commit(&broker, body, version, offsets).await;
+        let result = commit(&broker, request.client.id, body, version, offsets).await;
+        check_not_late(&result)?;
         // Only partitions without an error were sent to the coordinator. Its results are in the same order.
         let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
         let open = partitions.filter(|partition| partition.error_code == ErrorCode::None.code());
@@ -98,6 +99,7 @@ fn check(
 
 async fn commit(
     broker: &BrokerContext,
+    connection: u64,
     body: TxnOffsetCommitRequest,
     version: i16,
     offsets: Vec<OffsetToCommit>,
@@ -134,7 +136,8 @@ async fn commit(
         group_instance_id: owned(body.group_instance_id),
         retention_time_ms: -1,
         is_from_tool: false,
-        connection: 0,
+        connection,
+        origin: commit_origin(broker, (protocol == TransactionVersion::V1).then_some(producer.id)),
         offsets,
     };
     broker
@@ -209,6 +212,7 @@ mod tests {
             retention_time_ms: -1,
             is_from_tool: false,
             connection: 0,
+            origin: coordinator::CommitOrigin::default(),
             offsets: vec![OffsetToCommit {
                 topic: TopicName::new("a"),
                 topic_id: None,
@@ -249,6 +253,7 @@ mod tests {
             committed: true,
             coordinator_epoch: 0,
             version: TransactionVersion::V1,
+            attempt: None,
         };
         lone.context().groups.write_marker(SHARD, marker).await
     }

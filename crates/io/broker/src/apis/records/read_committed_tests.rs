@@ -69,6 +69,7 @@ async fn an_open_transaction_holds_back_only_read_committed_until_its_marker() {
         committed: false,
         coordinator_epoch: 0,
         version: V1,
+        attempt: None,
     };
     let _appended = partition.append_marker(&abort, None).unwrap();
     assert_eq!(parked.await, (2, Some(vec![(7, 0)])));

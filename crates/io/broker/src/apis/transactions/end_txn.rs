@@ -32,7 +32,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         Err(error) => Err(error),
     };
     if response == Ok(TransactionResponse::Reconnect) {
-        return Err(ApiFault::LateEndTxn);
+        return Err(ApiFault::LateCopy);
     }
     let outcome = response.and_then(next_producer);
     let mut response = EndTxnResponse::default().with_error_code(code_of(&outcome, header.api_version >= FENCED_SINCE));

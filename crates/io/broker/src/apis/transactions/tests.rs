@@ -196,6 +196,7 @@ async fn batches_and_markers_need_a_producer_id_also_without_verification() {
         committed: false,
         coordinator_epoch: 0,
         version: V1,
+        attempt: None,
     };
     assert_eq!(broker.calls.write_marker(&name(0), marker).await, Err(refusal));
     assert_eq!(broker.produce(11, PRODUCER, 1).await, [ErrorCode::None]);

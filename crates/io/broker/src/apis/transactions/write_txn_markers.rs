@@ -26,6 +26,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             committed: requested.transaction_result,
             coordinator_epoch: requested.coordinator_epoch,
             version: TransactionVersion::v2_if(requested.transaction_version >= 2),
+            attempt: None,
         };
         let mut result = WritableTxnMarkerResult::default().with_producer_id(requested.producer_id);
         for topic in requested.topics {

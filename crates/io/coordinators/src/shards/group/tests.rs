@@ -62,6 +62,7 @@ fn commit(offset: i64) -> GroupRequest {
         retention_time_ms: -1,
         is_from_tool: false,
         connection: 0,
+        origin: coordinator::CommitOrigin::default(),
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
             topic_id: None,
@@ -377,6 +378,7 @@ async fn pending_offsets_wait_for_their_marker_at_the_next_coordinator() {
             committed,
             coordinator_epoch: 0,
             version: TransactionVersion::V1,
+            attempt: None,
         };
         let write_marker = async || {
             let request = GroupRequest::CompleteTransaction(());

@@ -95,6 +95,7 @@ impl ShardLog for FakeLog {
             committed,
             coordinator_epoch: 0,
             version: types::TransactionVersion::V1,
+            attempt: None,
         })
     }
 

@@ -31,6 +31,7 @@ fn commit(shell: &mut Shell, offsets: [i64; 2]) {
         retention_time_ms: -1,
         is_from_tool: false,
         connection: 0,
+        origin: crate::CommitOrigin::default(),
         offsets: offsets.collect(),
     };
     ask(shell, GroupRequest::OffsetCommit(request));

@@ -19,6 +19,7 @@ fn commit(group: &mut Group, member_id: &str, epoch: i32, partitions: &[Partitio
         retention_time_ms: -1,
         is_from_tool: false,
         connection: 0,
+        origin: crate::CommitOrigin::default(),
         offsets: partitions
             .iter()
             .map(|partition| OffsetToCommit {

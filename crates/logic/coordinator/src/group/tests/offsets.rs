@@ -17,6 +17,7 @@ fn commit_as(shell: &mut Shell, change: impl FnOnce(&mut OffsetCommitRequest)) -
         retention_time_ms: -1,
         is_from_tool: false,
         connection: 0,
+        origin: crate::CommitOrigin::default(),
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
             topic_id: None,
@@ -153,10 +154,10 @@ fn a_late_copy_of_a_members_commit_lowers_no_offset() {
     let cases = [
         ("a", 7, 10, ErrorCode::None, 10),
         ("a", 8, 20, ErrorCode::None, 20),
-        ("a", 7, 10, ErrorCode::CoordinatorNotAvailable, 20),
+        ("a", 7, 10, LATE_COMMIT, 20),
         // A pool of connections may advance on an old one. A member may go back on its newest one.
         ("a", 7, 30, ErrorCode::None, 30),
-        ("a", 7, 10, ErrorCode::CoordinatorNotAvailable, 30),
+        ("a", 7, 10, LATE_COMMIT, 30),
         ("a", 8, 5, ErrorCode::None, 5),
         ("b", 3, 2, ErrorCode::None, 2),
     ];
@@ -168,6 +169,24 @@ fn a_late_copy_of_a_members_commit_lowers_no_offset() {
         assert_eq!(committed(&shell, token), error, "{member} {connection} {offset}");
         assert_eq!(fetch(&mut shell, None)[0].offset, Offset(stored));
     }
+}
+
+#[test]
+fn a_new_coordinator_lets_only_new_connections_lower_an_offset() {
+    let mut shell = Shell::stable(GroupConfig::default(), &["a"]);
+    let commit = |shell: &mut Shell, connection, offset| {
+        let token = commit_as(shell, |request| {
+            (request.member_id, request.generation_id) = ("a".into(), 1);
+            (request.connection, request.offsets[0].offset) = (connection, Offset(offset));
+            request.origin.next_connection = 9;
+        });
+        committed(shell, token)
+    };
+    assert_eq!(commit(&mut shell, 8, 20), ErrorCode::None);
+    shell.fail_over(shell.log.len());
+    assert_eq!(commit(&mut shell, 7, 10), LATE_COMMIT);
+    assert_eq!(commit(&mut shell, 8, 30), ErrorCode::None);
+    assert_eq!(commit(&mut shell, 9, 10), ErrorCode::None);
 }
 
 #[test]

@@ -200,6 +200,7 @@ impl World {
             retention_time_ms: -1,
             is_from_tool: false,
             connection: 0,
+            origin: crate::CommitOrigin::default(),
             offsets: vec![OffsetToCommit {
                 topic: TopicName::new("t"),
                 topic_id: None,

@@ -141,6 +141,7 @@ fn request(offset: i64) -> OffsetCommitRequest {
         retention_time_ms: -1,
         is_from_tool: false,
         connection: 0,
+        origin: crate::CommitOrigin::default(),
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
             topic_id: None,
@@ -333,4 +334,28 @@ fn a_stale_member_epoch_has_its_own_error_from_version_6() {
     assert_eq!(verdict(shell, 3, "a", epoch), ErrorCode::None);
     assert_eq!(verdict(shell, 5, "a", epoch - 1), ErrorCode::IllegalGeneration);
     assert_eq!(verdict(shell, 6, "a", epoch - 1), ErrorCode::StaleMemberEpoch);
+}
+
+#[test]
+fn a_late_copy_of_a_commit_joins_no_later_transaction() {
+    let commit = |shell: &mut Shell, producer: Option<i64>, connection| {
+        let origin = crate::CommitOrigin {
+            next_connection: 9,
+            producer: producer.map(ProducerId),
+        };
+        let request = OffsetCommitRequest {
+            connection,
+            origin,
+            ..request(1)
+        };
+        let effects = shell.shard.txn_offset_commit(shell.now, TOKEN, request, &shell.cluster);
+        !effects.records.is_empty()
+    };
+    let mut shell = Shell::stable(GroupConfig::default(), &["a"]);
+    assert!(commit(&mut shell, Some(1), 7) && commit(&mut shell, Some(1), 8));
+    assert!(!commit(&mut shell, Some(1), 7));
+    assert!(commit(&mut shell, Some(2), 7) && commit(&mut shell, None, 7));
+    shell.fail_over(shell.log.len());
+    assert!(!commit(&mut shell, Some(1), 8));
+    assert!(commit(&mut shell, Some(1), 9));
 }

@@ -109,6 +109,7 @@ async fn read_committed_waits_for_the_marker_and_skips_aborted_records() {
             committed,
             coordinator_epoch: 0,
             version: V1,
+            attempt: None,
         };
         let _appended = replica.append_marker(&marker, None).unwrap();
         assert_eq!(at_once(waiting).await, [expected]);

@@ -131,6 +131,7 @@ async fn markers_and_aborted_records_are_never_sent_and_hold_no_key() {
             committed,
             coordinator_epoch: 0,
             version: V1,
+            attempt: None,
         };
         let _appended = replica.append_marker(&marker, None).unwrap();
     }

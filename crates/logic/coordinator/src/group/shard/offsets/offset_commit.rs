@@ -6,6 +6,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId
 
 use super::deleted_topics::is_of_deleted_topic;
 use crate::encoding::MAX_STRING_BYTES;
+use crate::group::commit_connections::{CommitOrigin, LATE_COMMIT, Sender};
 use crate::group::consumer::{ClusterView, ConsumerGroup, ConsumerMember};
 use crate::group::kinds::Group;
 use crate::group::record::{CommittedOffset, HeldPartitions, MirrorMark, RecordKey, SaveCause};
@@ -47,8 +48,10 @@ pub struct OffsetCommitRequest {
     pub retention_time_ms: i64,
     /// Whether the client is known as an operator's tool, whose commit is a reset.
     pub is_from_tool: bool,
-    /// The client's connection. A newer one has a higher number. A commit in a transaction doesn't need it.
+    /// The client's connection. A newer one has a higher number.
     pub connection: u64,
+    /// What else shows whether the request is a late copy.
+    pub origin: CommitOrigin,
     /// The offsets. The response keeps their order.
     pub offsets: Vec<OffsetToCommit>,
 }
@@ -108,7 +111,7 @@ impl GroupShard {
     ) -> GroupEffects {
         let verdict = self.validate_offset_commit(&request, Committer::Consumer, cluster);
         let verdict = verdict.and_then(|()| self.check_spares_kept(&request, cluster));
-        let verdict = verdict.and_then(|()| self.check_not_overtaken(&request));
+        let verdict = verdict.and_then(|()| self.check_not_overtaken(now, &request));
         if verdict.is_ok() {
             self.restart_session_of_committer(now, &request);
         }
@@ -188,32 +191,30 @@ impl GroupShard {
         (effects, OffsetCommitResponse { partitions })
     }
 
-    /// Refuses a late copy of a member's commit, if it would lower an offset (GRP-1). The error is retriable, because a
-    /// client with a pool of connections may want to go back.
-    fn check_not_overtaken(&mut self, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
-        let OffsetCommitRequest {
-            group_id,
-            member_id,
-            connection,
-            ..
-        } = request;
-        let stored = |commit: &OffsetToCommit| {
-            let of_topic = self.offsets.get(group_id.as_str())?.get(&commit.topic)?;
-            Some(of_topic.get(&commit.partition)?.offset)
+    /// Refuses what may be a late copy of a member's commit, if it would lower an offset (GRP-1).
+    fn check_not_overtaken(&mut self, now: TimestampMs, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
+        let member = || Sender::Member {
+            group_id: request.group_id.clone(),
+            member_id: request.member_id.clone(),
         };
-        let is_late = request.generation_id >= 0
-            && self
-                .commit_connections
-                .note(group_id, member_id, *connection, &self.groups)
-            && request
-                .offsets
-                .iter()
-                .any(|commit| Some(commit.offset) < stored(commit));
-        if is_late {
-            Err(ErrorCode::CoordinatorNotAvailable)
-        } else {
-            Ok(())
+        let is_suspect = request.generation_id >= 0 && self.is_suspect(now, member(), request);
+        let lowers = |commit: &OffsetToCommit| {
+            let of_group = self.offsets.get(request.group_id.as_str());
+            let stored = of_group.and_then(|it| it.get(&commit.topic)?.get(&commit.partition));
+            stored.is_some_and(|stored| commit.offset < stored.offset)
+        };
+        if is_suspect && request.offsets.iter().any(lowers) {
+            return Err(LATE_COMMIT);
         }
+        Ok(())
+    }
+
+    /// Notes the connection of a commit. Returns whether its sender may have abandoned it.
+    pub(super) fn is_suspect(&mut self, now: TimestampMs, sender: Sender, request: &OffsetCommitRequest) -> bool {
+        // No earlier coordinator has accepted a commit if the log was empty.
+        let since_load = self.loaded_until.map_or(0, |_| request.origin.next_connection);
+        self.commit_connections
+            .note(sender, request.connection, since_load, now)
     }
 
     /// Renews the session of the classic member that commits offsets. The commit shows that the member is alive, even

@@ -4,6 +4,7 @@
 use types::{ErrorCode, TimestampMs};
 
 use super::offset_commit::Committer;
+use crate::group::commit_connections::{LATE_COMMIT, Sender};
 use crate::group::shard::GroupShard;
 use crate::{ClusterView, CoordinatorResponse, GroupEffects, OffsetCommitRequest, OffsetCommitResponse, ReplyToken};
 
@@ -41,6 +42,11 @@ impl GroupShard {
             }
             verdict => verdict,
         };
+        // A late copy would add the previous transaction's offsets to this one.
+        let verdict = verdict.and_then(|()| match request.origin.producer {
+            Some(id) if self.is_suspect(now, Sender::Producer(id), &request) => Err(LATE_COMMIT),
+            Some(_) | None => Ok(()),
+        });
         let (mut effects, response) = self.write_offsets(now, request, verdict, cluster);
         effects.reply_committed(token, TxnOffsetCommitResponse(response));
         effects

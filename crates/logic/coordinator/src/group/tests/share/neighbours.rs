@@ -25,6 +25,7 @@ fn commit(queue: &mut Queue) -> ErrorCode {
         retention_time_ms: -1,
         is_from_tool: false,
         connection: 0,
+        origin: crate::CommitOrigin::default(),
         offsets: vec![offset],
     };
     ask!(queue, OffsetCommit, request).partitions[0].error

@@ -18,6 +18,7 @@ pub(super) fn commit(shell: &mut Shell, member_id: &str, epoch: i32, partition: 
         retention_time_ms: -1,
         is_from_tool: false,
         connection: 0,
+        origin: crate::CommitOrigin::default(),
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("in"),
             topic_id: None,
