@@ -11,7 +11,8 @@
 //! - LOGIN-1: before a login has succeeded, only ApiVersions and the two SASL APIs are answered.
 //! - LOGIN-2: logins in progress are limited in number, time and memory.
 //! - LOGIN-3: a client learns only that its credentials are wrong. The details go to the node's log.
-//! - LOGIN-4: no request is served after the session has ended, or after its SCRAM user or token was deleted.
+//! - LOGIN-4: no request is served after the session has ended, or after its SCRAM password or token was
+//!   deleted or replaced.
 //! - LOGIN-5: a panic during a login closes only its connection.
 
 mod controller_clients;

@@ -84,7 +84,7 @@ impl SecuredListener {
             Check::Plain(passwords) => {
                 let (user, password) = plain::parse(&message)?;
                 attempt.user = Some(shortened(user));
-                // It is read before the check, so that a deletion meanwhile ends the session.
+                // It is read before the check, so that a change meanwhile ends the session.
                 let before = passwords.get(user).is_none().then(|| images());
                 let scram = match passwords.get(user) {
                     Some(listed) if *listed == password => None,

@@ -85,10 +85,9 @@ impl NodeSecurity {
             .authorizer
             .clone()
             .filter(|authorizer| !authorizer.is_super_user(&principal));
-        // Without an authorizer, a node stays connected after its SASL user is deleted, so that an accidental deletion
-        // doesn't stop the cluster. The exception is a login that was accepted before this node had metadata. Such a
-        // connection is closed when the metadata arrives.
-        let session = session.filter(|session| authorizer.is_some() || session.is_provisional);
+        // A node stays connected when the nodes' SCRAM credential changes, so that an accident doesn't stop the cluster.
+        // It can't log in with another password before its restart.
+        let session = session.filter(|session| session.scram.is_some() && !session.is_of_configured_user());
         if authorizer.is_none() && session.is_none() && stores.is_none() {
             return Some((stream, None));
         }

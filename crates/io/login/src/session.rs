@@ -50,7 +50,7 @@ impl Session {
         let reason = if self.ends_at.is_some_and(|at| at < Instant::now()) {
             "the session has expired, and the client didn't authenticate again"
         } else if self.is_revoked() {
-            "the SCRAM user was deleted, or the delegation token has expired"
+            "the SCRAM user was deleted or has a new password, or the delegation token has expired"
         } else {
             return Ok(());
         };
@@ -85,7 +85,15 @@ impl Session {
         self.listener.report(peer, &attempt, outcome)
     }
 
-    /// Whether the session's SCRAM user or delegation token was deleted. A new password doesn't end a session.
+    /// Whether this node's settings name the session's user as a login of nodes, or as a user of a new cluster.
+    pub(crate) fn is_of_configured_user(&self) -> bool {
+        let (scram, name) = (&self.listener.scram, self.token_id.as_ref().unwrap_or(&self.user));
+        let is_named =
+            scram.own_user.as_ref() == Some(name) || scram.first_users.iter().any(|(first, _)| first.name == *name);
+        is_named && !self.is_provisional
+    }
+
+    /// Whether the session's SCRAM credential or delegation token was deleted or replaced.
     pub(crate) fn is_revoked(&self) -> bool {
         let Some(mechanism) = self.scram else {
             return false;

@@ -199,12 +199,41 @@ async fn an_unknown_user_and_a_wrong_password_get_the_same_text() {
 }
 
 #[tokio::test]
-async fn a_session_survives_a_new_password_but_not_the_deletion_of_its_user() {
+async fn a_session_ends_with_its_password() {
+    let node = Node::blank("").await.in_cluster();
+    let session = node.log_in("B", &user("alice")).await.unwrap().1.session.unwrap();
+    let keys = (node.images)().scram_credential("alice", Sha256).unwrap().clone();
+    node.replay(proto::UserScramCredential::new("alice", Sha256, keys));
+    node.set_password("bob", "new");
+    assert_eq!(session.check(), Ok(()));
+    node.set_password("alice", "new");
+    assert!(session.check().is_err());
+    let client = connector("alice", Secret::new("new"), false);
+    let session = node.log_in("B", &client).await.unwrap().1.session.unwrap();
+    assert_eq!(session.check(), Ok(()));
+}
+
+#[tokio::test]
+async fn only_the_nodes_own_user_keeps_internal_connections_after_a_new_password() {
+    for settings in [String::new(), AUTHORIZER.replace("User:node", "User:node;User:alice")] {
+        let node = Node::blank(&settings).await.in_cluster();
+        for (name, stays) in [("node", true), ("alice", false)] {
+            node.set_password(name, "secret");
+            let permission = node.call(name, "").await.unwrap();
+            let holds = || permission.as_ref().is_none_or(|holds| holds());
+            assert!(holds());
+            node.set_password(name, "new");
+            assert_eq!(holds(), stays, "{name} {settings}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_session_ends_with_the_deletion_of_its_user() {
     let node = Node::blank("").await.in_cluster();
     let (_, peer) = node.log_in("B", &user("alice")).await.unwrap();
     assert!(peer.principal.name == "alice" && peer.may_use_tokens());
     let session = peer.session.unwrap();
-    node.set_password("alice", "new");
     assert_eq!(session.check(), Ok(()));
     node.delete("alice");
     assert!(session.check().is_err());
@@ -375,8 +404,8 @@ async fn a_controller_accepts_its_own_password_beside_that_of_the_metadata() {
             .await;
         assert_eq!(login.is_ok(), is_accepted, "{listener} {password}");
     }
-    // Without an authorizer, an admitted node gets no permission check, so deleting its user wouldn't disconnect it.
-    assert!(node.call("alice", "").await.unwrap().is_none());
+    // The nodes' own user gets no permission check, so deleting it wouldn't disconnect them.
+    assert!(node.call("node", "").await.unwrap().is_none());
 }
 
 #[tokio::test]

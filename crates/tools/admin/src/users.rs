@@ -4,14 +4,15 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
-use sasl::Secret;
+use config::security::SaslLogin;
 use sasl::scram::{ITERATIONS, ScramMechanism};
+use sasl::{Mechanism, Secret};
 use types::ErrorCode;
 use wire::messages::alter_user_scram_credentials_request::{ScramCredentialDeletion, ScramCredentialUpsertion};
 use wire::messages::describe_user_scram_credentials_request::UserName;
 use wire::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
 
-use crate::connection::Cluster;
+use crate::connection::{Cluster, Connection};
 use crate::error_advice::accepted;
 
 /// Kafka's default number of iterations.
@@ -57,19 +58,43 @@ pub async fn describe_users(cluster: &mut Cluster, name: Option<&str>) -> Result
     Ok(users)
 }
 
-/// Applies the changes in order. Each needs its own request, because a request can name a user only once.
-pub async fn alter_user(cluster: &mut Cluster, name: &str, changes: &[(ScramMechanism, Change)]) -> Result<()> {
+/// Applies the changes. Each needs its own request, because a request can name a user only once.
+///
+/// A change of the caller's own credential closes its connection. So that credential comes last, and each request has a new
+/// connection.
+pub async fn alter_user(connection: &Connection, name: &str, changes: &[(ScramMechanism, Change)]) -> Result<()> {
+    let own = connection.security().sasl.map(|login| login.mechanism());
+    let mut changes = changes.to_vec();
+    changes.sort_by_key(|(mechanism, _)| own == Some(Mechanism::Scram(*mechanism)));
     let requests: Result<Vec<_>> = changes
         .iter()
         .map(|(mechanism, change)| request(name, *mechanism, change))
         .collect();
-    for ((mechanism, _), request) in changes.iter().zip(requests?) {
+    let mut new_password = None;
+    for ((mechanism, change), request) in changes.iter().zip(requests?) {
         let what = format!("changing the {} credential of user {name}", mechanism.name());
+        let mut cluster = connect_again(connection, name, new_password).await?;
         for result in cluster.call(&request).await.with_context(|| what.clone())?.results {
             accepted(&what, result.error_code, result.error_message.as_deref())?;
         }
+        if let Change::Set { password, .. } = change {
+            new_password = Some(password);
+        }
     }
     Ok(())
+}
+
+/// A PLAIN login doesn't show which credential it depends on, so the user `name` may need its new password already.
+async fn connect_again(connection: &Connection, name: &str, new_password: Option<&Secret>) -> Result<Cluster> {
+    let (connected, mut security) = (connection.connect().await, connection.security());
+    if connected.is_err()
+        && let (Some(SaslLogin::Plain { user, password }), Some(new)) = (&mut security.sasl, new_password)
+        && user == name
+    {
+        password.clone_from(new);
+        return connection.secured_by(security)?.connect().await;
+    }
+    connected
 }
 
 fn request(name: &str, mechanism: ScramMechanism, change: &Change) -> Result<AlterUserScramCredentialsRequest> {

@@ -29,7 +29,7 @@ struct Stored {
     identity: CredentialIdentity,
 }
 
-/// Tells a credential from an earlier one of the same name that was deleted. A new password keeps it.
+/// Tells a credential from an earlier one of the same name that was deleted or replaced.
 ///
 /// It exists only in this process, and isn't part of the image's value. An image from a snapshot has new identities,
 /// because the snapshot may hide a deletion.
@@ -37,7 +37,7 @@ struct Stored {
 pub struct CredentialIdentity(Arc<()>);
 
 impl CredentialIdentity {
-    /// Whether the credential wasn't deleted between the two images that have these identities.
+    /// Whether the credential stayed the same between the two images that have these identities.
     #[must_use]
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
@@ -115,6 +115,8 @@ impl SecurityImage {
         let credentials = Arc::make_mut(self.users.entry(record.name.clone()).or_default());
         let identity = credentials
             .remove(&mechanism)
+            // Some operators store the same keys again at each reconciliation.
+            .filter(|old| old.credential == credential)
             .map(|old| old.identity)
             .unwrap_or_default();
         credentials.insert(mechanism, Stored { credential, identity });

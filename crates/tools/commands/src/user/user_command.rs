@@ -22,7 +22,7 @@ pub enum UserCommand {
     List(Common),
     /// Create a user. The password is read from the terminal or from standard input.
     Create(PasswordArgs),
-    /// Change a user's password. It is read from the terminal or from standard input.
+    /// Change a user's password, and close its connections. The password is read from the terminal or from standard input.
     Passwd(PasswdArgs),
     /// Delete a user's credentials and delegation tokens. The user's ACLs and quotas stay.
     Delete(DeleteArgs),
@@ -123,7 +123,7 @@ impl PasswordArgs {
             self.name
         );
         let both = ScramMechanism::ALL.map(|mechanism| (mechanism, DEFAULT_ITERATIONS));
-        self.set(&mut cluster, both.into(), "created user").await
+        self.set(both.into(), "created user").await
     }
 
     async fn passwd(self, force: bool) -> Result<()> {
@@ -131,11 +131,11 @@ impl PasswordArgs {
         let held = credentials(&mut cluster, &self.name).await?;
         let changed = self.mechanism.map_or(ScramMechanism::ALL.to_vec(), |only| vec![only]);
         protect_nodes(&self.common.connection, &self.name, &changed, force).await?;
-        self.set(&mut cluster, held, "changed the password of user").await
+        self.set(held, "changed the password of user").await
     }
 
     /// Sets the password for each mechanism in `credentials`, or only for the one that `--mechanism` names.
-    async fn set(self, cluster: &mut Cluster, mut credentials: Credentials, done: &str) -> Result<()> {
+    async fn set(self, mut credentials: Credentials, done: &str) -> Result<()> {
         if let Some(only) = self.mechanism {
             credentials = [(only, credentials.remove(&only).unwrap_or(DEFAULT_ITERATIONS))].into();
         }
@@ -146,7 +146,7 @@ impl PasswordArgs {
             let (password, iterations) = (password.clone(), *iterations);
             changes.push((*mechanism, Change::Set { password, iterations }));
         }
-        alter_user(cluster, &self.name, &changes).await?;
+        alter_user(&self.common.connection, &self.name, &changes).await?;
         let user = User::new(self.name, credentials);
         self.common.output.write(&user, |user| {
             format!("{done} {} for {}", printable(&user.name), user.mechanisms())
@@ -160,7 +160,7 @@ impl DeleteArgs {
         let held = credentials(&mut cluster, &self.name).await?;
         protect_nodes(&self.common.connection, &self.name, &ScramMechanism::ALL, self.force).await?;
         let changes: Vec<_> = held.into_keys().map(|mechanism| (mechanism, Change::Delete)).collect();
-        alter_user(&mut cluster, &self.name, &changes).await?;
+        alter_user(&self.common.connection, &self.name, &changes).await?;
         let result = json!({ "deleted": [self.name] });
         self.common
             .output

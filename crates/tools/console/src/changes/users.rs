@@ -100,7 +100,7 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
 }
 
 async fn send(viewer: &Viewer, name: &str, changes: &[(ScramMechanism, Change)]) -> Answer<()> {
-    let altered = alter_user(&mut viewer.any_broker().await?, name, changes).await;
+    let altered = alter_user(&viewer.connection, name, changes).await;
     altered.map_err(|error| refused(error, "Alter on the cluster"))
 }
 

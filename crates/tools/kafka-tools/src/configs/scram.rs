@@ -66,7 +66,7 @@ pub(super) async fn alter(
             note(&format!("warning: {harm}"));
         }
     }
-    alter_user(&mut connection.connect().await?, name, &changes).await
+    alter_user(connection, name, &changes).await
 }
 
 fn parse(value: &str) -> Option<Change> {

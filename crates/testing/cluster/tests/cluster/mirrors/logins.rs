@@ -73,7 +73,7 @@ impl Secured {
 
 #[test]
 fn records_transactions_offsets_and_acls_move_from_a_secured_source() {
-    let mut source = Secured::start(nodes_with_acls(1).property("log.retention.ms", "-1"));
+    let source = Secured::start(nodes_with_acls(1).property("log.retention.ms", "-1"));
     let (old, new) = (&source.site, Site(nodes_with_acls(2).start().unwrap()));
     old.run("topic create orders --partitions 2");
     old.write(ORDERS, "gone a");
@@ -96,11 +96,8 @@ fn records_transactions_offsets_and_acls_move_from_a_secured_source() {
     old.run("acl allow mover read,describe-configs --topic *");
     new.says("mirror start old --wait", "1 topic (orders) with 2 partitions");
 
-    // The restart ends the connections that have logged in with the first password.
+    // That ends the connections that have logged in with the first password.
     old.spawn("user passwd mover").input("sesame-2\n").end(0, "");
-    source.site.0.terminate(1).unwrap();
-    source.site.0.restart(1).unwrap();
-    let old = &source.site;
     new.comes_to_say("mirror describe old", "invalid credentials");
     old.wait_for_offset(ORDERS, 7);
     old.write(ORDERS, "d");

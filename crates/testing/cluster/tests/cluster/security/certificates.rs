@@ -63,13 +63,13 @@ fn authority_key_password_and_user_change_without_a_failed_send() {
     send_until(&secured, "would refuse each other", 1);
     secured.write("truststore", &(old.certificate_pem() + &new.certificate_pem()));
     send_until(&secured, "reloaded the keystore", 1);
+    secured.write("truststore", &new.certificate_pem());
+    send_until(&secured, "reloaded the keystore", 2);
+    assert!(producer.wait().unwrap().success());
     secured
         .run("kafka-configs --alter --user alice --add-config SCRAM-SHA-256=[password=second]")
         .unwrap();
     secured.use_password("second");
-    secured.write("truststore", &new.certificate_pem());
-    send_until(&secured, "reloaded the keystore", 2);
-    assert!(producer.wait().unwrap().success());
 
     // Restart a node, so that it has to open new connections to the other nodes.
     secured.cluster.kill9(1).unwrap();

@@ -6,6 +6,7 @@ mod console;
 mod dynamic_stores;
 mod forwarded;
 mod node_user;
+mod own_password;
 mod secure_commands;
 mod secured;
 mod securing;

@@ -162,11 +162,28 @@ fn commands_work_on_a_secured_cluster_and_name_refusals() {
     let dev = Dev::start(folder.path(), 0);
     dev.run("kafka-topics --create --topic orders --replica-assignment 1", "");
     users(&dev);
+    own_password(&dev);
     acls(&dev);
     tokens(&dev);
     wrong_logins(&dev);
     drop(dev);
     reauthentication(&Dev::start(folder.path(), 1_500));
+}
+
+/// The command needs one request for each mechanism, and one of them ends its own login.
+fn own_password(dev: &Dev<'_>) {
+    let log_in = |bits: u32, password: &str| {
+        let jaas = format!("sasl.jaas.config={MODULE} username=carol password={password};");
+        dev.write_config("carol", "sasl.", &format!("sasl.mechanism=SCRAM-SHA-{bits}\n{jaas}"));
+    };
+    dev.run("user create carol", "first\n");
+    dev.run("acl allow carol alter --cluster", "");
+    log_in(256, "first");
+    dev.run("user passwd carol --command-config carol", "second\n");
+    log_in(512, "second");
+    dev.run("user list --command-config carol", "");
+    dev.run("acl remove carol", "");
+    dev.run("user delete carol", "");
 }
 
 fn users(dev: &Dev<'_>) {
