@@ -57,6 +57,7 @@ sasl.mechanism.inter.broker.protocol=PLAIN
 sasl.oauthbearer.jwks.endpoint.url=file:$PWD/jwks.json
 sasl.oauthbearer.expected.audience=kafka
 sasl.oauthbearer.expected.issuer=shop
+klamm.oauth.trusted.subjects=alice
 delegation.token.secret.key=tokens-s3cr3t
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:node;User:admin

@@ -39,6 +39,11 @@ pub(crate) enum Failure {
     UnknownToken,
     #[error(transparent)]
     Bearer(#[from] oauth::OAuthError),
+    #[error(
+        "the token's subject {0:?} is a super user, or a user with a password or certificate. If the token may act as that user, add \
+         the name to klamm.oauth.trusted.subjects"
+    )]
+    ReservedSubject(String),
     #[error("Cannot change {0} during re-authentication")]
     Changed(&'static str),
     #[error("the login took too long")]

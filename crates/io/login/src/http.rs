@@ -53,7 +53,7 @@ impl SecuredListener {
         let (scheme, value) = header.split_once(' ').ok_or(Failure::HttpHeader)?;
         if scheme.eq_ignore_ascii_case("Bearer") {
             attempt.mechanism = Some(Mechanism::OAuthBearer);
-            return self.check_token(&Secret::new(value.trim())).await;
+            return self.check_token(&Secret::new(value.trim()), images).await;
         }
         let decoded = STANDARD.decode(value.trim()).unwrap_or_default();
         let pair = str::from_utf8(&decoded).ok().and_then(|text| text.split_once(':'));
@@ -65,10 +65,10 @@ impl SecuredListener {
         Ok(user.to_owned())
     }
 
-    async fn check_token(&self, token: &Secret) -> Result<String, Failure> {
+    async fn check_token(&self, token: &Secret, images: &Images) -> Result<String, Failure> {
         for offer in &self.offers {
             if let Check::OAuthBearer(validator) = &offer.check {
-                return Ok(validator.validate(token, self.clock.now().0).await?.subject);
+                return Ok(self.validate_token(validator, token, images).await?.subject);
             }
         }
         Err(Failure::Mechanism(Mechanism::OAuthBearer.name().to_owned()))

@@ -35,6 +35,7 @@ mod reload;
 #[cfg(test)]
 mod reload_tests;
 mod session;
+mod subjects;
 #[cfg(test)]
 mod tests;
 

@@ -26,6 +26,7 @@ use crate::metrics::LoginMetrics;
 use crate::pending::{DEADLINE, PendingLogins};
 use crate::reload::AcceptedWith;
 use crate::session::Session;
+use crate::subjects::ReservedNames;
 
 /// The size limit of a SASL frame from a peer that says it is a node. It keeps the nodes' places small.
 const NODE_FRAME_BYTES_MAX: usize = 64 << 10;
@@ -44,6 +45,7 @@ pub struct SecuredListener {
     /// The enabled SASL mechanisms. Empty without SASL.
     pub(crate) offers: Vec<Offer>,
     pub(crate) scram: ScramCredentials,
+    pub(crate) reserved: Option<ReservedNames>,
     pub(crate) login_max_bytes: usize,
     pub(crate) failure_delay: Duration,
     pub(crate) pending: PendingLogins,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client::scram_nonce;
 use config::security::{EnabledMechanism, Secret, Verifier};
-use oauth::{OAuthError, Validator};
+use oauth::{OAuthError, ValidToken, Validator};
 use sasl::scram::{ClientFirst, ScramMechanism};
 use sasl::{Mechanism, SaslError, oauthbearer, plain};
 
@@ -109,7 +109,7 @@ impl SecuredListener {
                 attempt.user = Some(shortened(&first.user));
                 self.verify_scram(*mechanism, &first, exchange, images).await
             }
-            Check::OAuthBearer(validator) => self.verify_bearer(validator, &message, exchange).await,
+            Check::OAuthBearer(validator) => self.verify_bearer(validator, &message, exchange, images).await,
         }
     }
 
@@ -157,9 +157,10 @@ impl SecuredListener {
         validator: &Validator,
         message: &[u8],
         exchange: &mut Exchange<'_>,
+        images: &Images,
     ) -> Result<Proof, Failure> {
         let bearer = oauthbearer::parse(message)?;
-        match validator.validate(&bearer.token, self.clock.now().0).await {
+        match self.validate_token(validator, &bearer.token, images).await {
             Ok(valid) if bearer.authorization_id.is_some_and(|id| id != valid.subject) => {
                 Err(SaslError::AuthorizationId.into())
             }
@@ -173,9 +174,27 @@ impl SecuredListener {
                 // Some clients close the connection instead of acknowledging the error. A failed read is ignored, so
                 // that the log shows why the token was refused and not the read error.
                 let _ = exchange.receive().await;
-                Err(refusal.into())
+                Err(refusal)
             }
         }
+    }
+
+    pub(crate) async fn validate_token(
+        &self,
+        validator: &Validator,
+        token: &Secret,
+        images: &Images,
+    ) -> Result<ValidToken, Failure> {
+        let valid = validator.validate(token, self.clock.now().0).await?;
+        self.check_subject(&valid.subject, images)?;
+        Ok(valid)
+    }
+
+    /// Checks that an OAuth token may have this subject.
+    pub(crate) fn check_subject(&self, subject: &str, images: &Images) -> Result<(), Failure> {
+        self.reserved
+            .as_ref()
+            .map_or(Ok(()), |names| names.check(subject, &images()))
     }
 }
 
@@ -183,7 +202,7 @@ impl SecuredListener {
 pub(crate) fn refusal_text(failure: &Failure, mechanism: Option<Mechanism>) -> String {
     match (failure, mechanism) {
         (Failure::Changed(_), _) => failure.to_string(),
-        (Failure::Bearer(_), _) => oauthbearer::INVALID_TOKEN.to_owned(),
+        (Failure::Bearer(_) | Failure::ReservedSubject(_), _) => oauthbearer::INVALID_TOKEN.to_owned(),
         (Failure::Sasl(SaslError::AuthorizationId), _) => {
             "Authentication failed: Client requested an authorization id that is different from username".to_owned()
         }

@@ -22,6 +22,7 @@ use crate::metrics::LoginMetrics;
 use crate::nodes::NodeRules;
 use crate::pending::PendingLogins;
 use crate::reload::{Followed, Stores};
+use crate::subjects::ReservedNames;
 
 /// A node's keystores, keys and logins, loaded at startup. The default has no TLS, SASL or authorization.
 #[derive(Debug, Default)]
@@ -151,6 +152,7 @@ impl NodeSecurity {
             replacements,
             offers,
             scram: scram_credentials(config, name, settings),
+            reserved: ReservedNames::of(config, name, settings),
             login_max_bytes: settings.login_max_bytes,
             failure_delay: settings.failure_delay,
             pending: PendingLogins::new(self.metrics.waiting(name)),

@@ -51,6 +51,10 @@ impl Session {
             "the session has expired, and the client didn't authenticate again"
         } else if self.is_revoked() {
             "the SCRAM user was deleted or has a new password, or the delegation token has expired"
+        } else if self.mechanism == Mechanism::OAuthBearer
+            && self.listener.check_subject(&self.user, &self.images).is_err()
+        {
+            "the token's subject has become the name of a SCRAM user"
         } else {
             return Ok(());
         };

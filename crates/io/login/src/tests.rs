@@ -6,7 +6,10 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use client::{ConnectError, Connector, Opened};
-use config::security::{ClientSecurity, SaslLogin, Secret};
+use config::security::{
+    ClientSecurity, JwksConfig, OAuthLogin, OAuthValidation, SaslLogin, Secret, Setting, TlsConfig, TokenSource,
+    Verifier,
+};
 use config::{Properties, ServerConfig};
 use futures::FutureExt as _;
 use metadata::MetadataImage;
@@ -44,6 +47,7 @@ connections.max.reauth.ms=3600000
 delegation.token.secret.key=key
 ";
 const JAAS: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required username=node password=secret;";
+const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:node
 allow.everyone.if.no.acl.found=true";
@@ -91,10 +95,14 @@ async fn socket_pair() -> (TcpStream, TcpStream) {
 
 impl Node {
     async fn blank(more: &str) -> Self {
+        Self::with(&config(more)).await
+    }
+
+    async fn with(config: &ServerConfig) -> Self {
         let clock: Arc<dyn Clock> = Arc::new(StoppedClock);
         let image = Arc::new(Mutex::new(MetadataImage::new()));
         Self {
-            security: NodeSecurity::start(&config(more), &clock).await.unwrap(),
+            security: NodeSecurity::start(config, &clock).await.unwrap(),
             image: Arc::clone(&image),
             images: Arc::new(move || Arc::new(image.lock().clone())),
         }
@@ -308,6 +316,75 @@ async fn an_http_request_needs_a_current_password_or_token() {
     assert_eq!(user_of(basic("alice:a:b")).await, "alice");
     node.delete("alice");
     assert_eq!(user_of(basic("alice:a:b")).await, "");
+}
+
+/// A node whose listener B also takes PLAIN, and tokens that the key of `testdata/jwks.json` has signed.
+async fn with_provider(more: &str) -> Node {
+    let mut config = config(&format!(
+        "listener.name.b.sasl.enabled.mechanisms=OAUTHBEARER,PLAIN,SCRAM-SHA-256\n\
+         listener.name.b.plain.sasl.jaas.config={PLAIN} user_carol=listed;\n\
+         listener.name.b.oauthbearer.sasl.jaas.config=\
+         org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=n;\n\
+         {more}"
+    ));
+    let keys = JwksConfig {
+        url: Setting {
+            key: String::new(),
+            value: format!(
+                "file:{}",
+                std::fs::canonicalize("testdata/jwks.json").unwrap().display()
+            ),
+        },
+        tls: TlsConfig::default(),
+        refresh: HOUR,
+        audiences: Vec::new(),
+        accepts_any_audience: false,
+        issuer: None,
+        subject_claim: "sub".to_owned(),
+        scope_claim: "scope".to_owned(),
+        clock_skew: Duration::ZERO,
+    };
+    let listener = config.security.listeners.get_mut("B").unwrap();
+    listener.mechanisms[0].verifier = Verifier::OAuthBearer(OAuthValidation::Jwks(Box::new(keys)));
+    Node::with(&config).await.in_cluster()
+}
+
+#[tokio::test]
+async fn a_token_acts_as_a_super_user_or_a_user_with_a_password_only_if_it_is_trusted() {
+    let token = std::fs::read_to_string("testdata/dave.jwt").unwrap();
+    let login = OAuthLogin {
+        source: Setting {
+            key: String::new(),
+            value: TokenSource::Given(Secret::new(token.trim())),
+        },
+        extensions: Vec::new(),
+    };
+    let sasl = Some(SaslLogin::OAuthBearer(login));
+    let dave = Connector::new(&ClientSecurity { tls: None, sasl }).unwrap();
+    let is_super = AUTHORIZER.replace("User:node", "User:node;User:dave");
+    let is_listed = format!("{AUTHORIZER}\nlistener.name.b.plain.sasl.jaas.config={PLAIN} user_dave=listed;");
+    for (settings, is_accepted) in [
+        (AUTHORIZER.to_owned(), true),
+        (is_listed, false),
+        (format!("{is_super}\nklamm.oauth.trusted.subjects=erin"), false),
+        (format!("{is_super}\nklamm.oauth.trusted.subjects=erin,dave"), true),
+        (
+            format!("{is_super}\nsasl.mechanism.inter.broker.protocol=OAUTHBEARER"),
+            true,
+        ),
+        (is_super, false),
+    ] {
+        let node = with_provider(&settings).await;
+        assert_eq!(node.log_in("B", &dave).await.is_ok(), is_accepted, "{settings}");
+        let (listener, header) = (node.security.listener("B").unwrap(), format!("Bearer {token}"));
+        let principal = listener.log_in_http(&header, [127, 0, 0, 1].into(), &node.images).await;
+        assert_eq!(principal.is_some(), is_accepted, "{settings}");
+    }
+    let node = with_provider(AUTHORIZER).await;
+    let session = node.log_in("B", &dave).await.unwrap().1.session.unwrap();
+    assert_eq!(session.check(), Ok(()));
+    node.set_password("dave", "secret");
+    assert!(session.check().is_err() && node.log_in("B", &dave).await.is_err());
 }
 
 #[tokio::test]

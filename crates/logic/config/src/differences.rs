@@ -135,6 +135,7 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.log.scrub.bytes.per.second",
     "klamm.log.scrub.interval.ms",
     "klamm.memory.limit.bytes",
+    "klamm.oauth.trusted.subjects",
     "klamm.sasl.plain.from.scram",
     "klamm.schema.registry.client.listener",
     "klamm.schema.registry.listener",

@@ -22,6 +22,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "A password with which nodes log in to each other; the same on all nodes. KLAMM_CLUSTER_SECRET_FILE names a file with the value.";
     "klamm.cluster.secret.required": Boolean = "false", Any; ReadOnly Acts;
         "Whether nodes without klamm.cluster.secret are refused. Set it after all nodes have the secret.";
+    "klamm.oauth.trusted.subjects": List = "", List; ReadOnly Acts;
+        "The super users, and users with a password, as which an OAuth token may log in. Names without User:, or * for all.";
     "klamm.sasl.plain.from.scram": Boolean = "false", Any; ReadOnly Acts;
         "Whether a listener's SCRAM users may also log in with PLAIN, unless its JAAS entry lists the name.";
     "principal.builder.class": Class = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", Any; PerBroker Acts;

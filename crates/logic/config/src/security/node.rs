@@ -28,6 +28,8 @@ pub struct SecurityConfig {
     pub first_users: Vec<FirstUser>,
     /// `klamm.sasl.plain.from.scram`: whether a listener's SCRAM users may also log in with PLAIN.
     pub plain_from_scram: bool,
+    /// `klamm.oauth.trusted.subjects`: the super users and users with a password as which an OAuth token may log in.
+    pub trusted_subjects: Vec<String>,
     /// The console's listener, and how it lets users in. `None` if the node serves no console.
     pub console: Option<Box<ConsoleConfig>>,
     /// The schema registry's listeners. Empty if the node serves no registry.

@@ -27,6 +27,7 @@ impl SecurityConfig {
             tokens: tokens(view),
             cluster_secret: cluster_secret(view),
             plain_from_scram: view.get("klamm.sasl.plain.from.scram", Reader::boolean),
+            trusted_subjects: view.list("klamm.oauth.trusted.subjects").value,
             ..Self::default()
         };
         for listener in listeners.broker.iter().chain(&listeners.controller) {
