@@ -134,7 +134,7 @@ class ClusterTest(unittest.TestCase):
             log_in("app", AWKWARD, mechanism)
             self.assertEqual(shell("klamm consume orders --timeout 50s --from-beginning -n 1"), "hello\n")
         log_in("admin", "other")
-        self.assertNotIn("guest", shell("klamm user list"))
+        self.assertNotIn("guest", shell("klamm user list") + shell("klamm acl list"))
         shell("echo own | klamm user create guest")
         run_job(manifests)
         self.assertIn("guest", shell("klamm user list"))

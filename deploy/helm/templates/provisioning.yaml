@@ -80,7 +80,7 @@ spec:
               {{- end }}
               {{- if $hasScram }}
               {{- .Files.Get "files/users.sh" | nindent 14 }}
-              iterations={{ $state.scramIterations }}
+              iterations={{ $state.scramIterations }} mechanisms='{{ if $state.hasUsers }}{{ join "," $state.scramMechanisms }}{{ end }}'
               retry remove_users '{{ join "," $state.scramUsers }}{{ range $state.logins }},{{ .user }}{{ end }}' {{ squote $former }}
               {{- end }}
               {{- if $returning }}

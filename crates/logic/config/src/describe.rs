@@ -186,10 +186,22 @@ pub fn describe_broker(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
             entry(row, value, synonyms, row.update == UpdateMode::ReadOnly)
         })
         .chain(listeners_security(broker))
+        .chain(open_authorizer(broker))
         .chain(dynamic_providers(broker, ConfigSource::DynamicBroker))
         .collect();
     entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
     entries
+}
+
+/// The entry of `allow.everyone.if.no.acl.found`, if that is true. As in Kafka, it has no value. Commands ask for it
+/// before they remove the last ACL of a resource.
+fn open_authorizer(broker: &BrokerDefaults) -> Option<ConfigEntry> {
+    let row = broker_key("allow.everyone.if.no.acl.found")?;
+    value::boolean(broker.get(row.name)?).ok()?.then(|| ConfigEntry {
+        source: ConfigSource::StaticBroker,
+        sensitive: true,
+        ..entry(row, None, Vec::new(), true)
+    })
 }
 
 /// The entries of the security keys that are set for a single listener, as `listener.name.NAME.KEY`.
@@ -480,6 +492,15 @@ mod tests {
             (Some("7"), ConfigSource::DynamicBroker)
         );
         assert!(describe_cluster_default(&broker).is_empty());
+    }
+
+    #[test]
+    fn an_authorizer_that_allows_everyone_is_shown() {
+        for (value, is_shown) in [("TRUE", true), ("false", false)] {
+            let file = Properties::parse(&format!("allow.everyone.if.no.acl.found={value}"));
+            let entries = describe_broker(&BrokerDefaults::new(file));
+            assert_eq!(entries.iter().any(|it| it.name.starts_with("allow.everyone")), is_shown);
+        }
     }
 
     #[test]

@@ -20,7 +20,7 @@ pub fn missing_users(image: &MetadataImage, source: &[String]) -> Vec<MirrorFind
             format!("user {user}"),
             "it has a SCRAM password on the source, and none here",
             format!(
-                "passwords can't be copied: run `klamm user create {}`",
+                "passwords can't be copied: run `klamm user create {} --keep-acls`",
                 shell::name(user)
             ),
         )
@@ -101,8 +101,12 @@ mod tests {
     #[test]
     fn a_missing_user_comes_with_a_command_that_can_be_pasted() {
         let findings = missing_users(&MetadataImage::default(), &["app".to_owned(), "o'neil $x".to_owned()]);
-        assert!(findings[0].hint.ends_with("`klamm user create app`"));
-        assert!(findings[1].hint.ends_with(r"`klamm user create 'o'\''neil $x'`"));
+        assert!(findings[0].hint.ends_with("`klamm user create app --keep-acls`"));
+        assert!(
+            findings[1]
+                .hint
+                .ends_with(r"`klamm user create 'o'\''neil $x' --keep-acls`")
+        );
     }
 
     #[test]

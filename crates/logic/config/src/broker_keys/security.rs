@@ -180,7 +180,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The format of the file with trusted certificates: JKS, PKCS12 or PEM.";
 };
 
-/// The keys of Kafka's `StandardAuthorizer`. Kafka's broker doesn't define them, so DescribeConfigs doesn't list them.
+/// The keys of Kafka's `StandardAuthorizer`. Kafka's broker doesn't define them, so DescribeConfigs doesn't show their values.
 pub(super) const AUTHORIZER_KEYS: &[ConfigKey] = keys! {
     "allow.everyone.if.no.acl.found": String = "false", Any; ReadOnly Acts;
         "Whether every client may use a resource that has no ACL.";

@@ -10,11 +10,11 @@ use anyhow::{Result, ensure};
 use serde::{Serialize, Serializer};
 use types::{Answer, Check};
 
+use super::of_user::ALLOW_EVERYONE;
 use super::requests::check_operation;
 use super::text::{json_of, sentence, user_name};
 
 const SUPER_USERS: &str = "super.users";
-const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
 
 /// Whether a user may perform one operation on one resource.
 #[derive(Debug, Clone, Copy)]

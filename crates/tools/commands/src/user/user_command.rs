@@ -1,5 +1,6 @@
 //! The commands of `klamm user`.
 
+use admin::acls::{check_unused_name, remove_grants, sentence};
 use admin::connection::{Cluster, Connection};
 use admin::node_users::harm_to_nodes;
 use admin::printable::printable;
@@ -21,10 +22,10 @@ pub enum UserCommand {
     /// List the SCRAM users.
     List(Common),
     /// Create a user. The password is read from the terminal or from standard input.
-    Create(PasswordArgs),
+    Create(CreateArgs),
     /// Change a user's password, and close its connections. The password is read from the terminal or from standard input.
     Passwd(PasswdArgs),
-    /// Delete a user's credentials and delegation tokens. The user's ACLs and quotas stay.
+    /// Delete a user's credentials and delegation tokens, and the ACLs that allow it something. Its quotas stay.
     Delete(DeleteArgs),
 }
 
@@ -39,7 +40,7 @@ pub struct Common {
 
 /// `klamm user create` and `klamm user passwd`.
 #[derive(Debug, Args)]
-pub struct PasswordArgs {
+struct PasswordArgs {
     /// The user's name, without "User:"
     name: String,
     /// SCRAM-SHA-256 or SCRAM-SHA-512 [default: both for a new user, else the user's current mechanisms]
@@ -50,6 +51,16 @@ pub struct PasswordArgs {
     iterations: Option<u32>,
     #[command(flatten)]
     common: Common,
+}
+
+/// `klamm user create`.
+#[derive(Debug, Args)]
+pub struct CreateArgs {
+    #[command(flatten)]
+    password: PasswordArgs,
+    /// Create the user even if ACLs already allow something to its name
+    #[arg(long)]
+    keep_acls: bool,
 }
 
 /// `klamm user passwd`.
@@ -70,6 +81,9 @@ pub struct DeleteArgs {
     /// Delete the user even if a node logs in with it
     #[arg(long)]
     force: bool,
+    /// Keep the user's ACLs, for example because it now logs in with a certificate or a token
+    #[arg(long)]
+    keep_acls: bool,
     #[command(flatten)]
     common: Common,
 }
@@ -91,7 +105,7 @@ impl UserCommand {
     pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
             Self::List(common) => runtime.block_on(list(&common)),
-            Self::Create(args) => runtime.block_on(args.create()),
+            Self::Create(args) => runtime.block_on(args.password.create(args.keep_acls)),
             Self::Passwd(args) => runtime.block_on(args.password.passwd(args.force)),
             Self::Delete(args) => runtime.block_on(args.run()),
         }
@@ -110,7 +124,7 @@ async fn list(common: &Common) -> Result<()> {
 }
 
 impl PasswordArgs {
-    async fn create(self) -> Result<()> {
+    async fn create(self, keep_acls: bool) -> Result<()> {
         ensure!(
             !self.name.starts_with("User:"),
             "give the user's name without \"User:\""
@@ -122,6 +136,9 @@ impl PasswordArgs {
             "user {} exists already: change the password with `klamm user passwd`",
             self.name
         );
+        if !keep_acls {
+            check_unused_name(&mut cluster, &self.name).await?;
+        }
         let both = ScramMechanism::ALL.map(|mechanism| (mechanism, DEFAULT_ITERATIONS));
         self.set(both.into(), "created user").await
     }
@@ -159,6 +176,12 @@ impl DeleteArgs {
         let mut cluster = self.common.connection.connect().await?;
         let held = credentials(&mut cluster, &self.name).await?;
         protect_nodes(&self.common.connection, &self.name, &ScramMechanism::ALL, self.force).await?;
+        // The ACLs go first, so that the command can be repeated after a failure.
+        if !self.keep_acls {
+            for acl in remove_grants(&self.common.connection, &self.name).await? {
+                note(&format!("removed {}", sentence(&acl)));
+            }
+        }
         let changes: Vec<_> = held.into_keys().map(|mechanism| (mechanism, Change::Delete)).collect();
         alter_user(&self.common.connection, &self.name, &changes).await?;
         let result = json!({ "deleted": [self.name] });

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use admin::acls::principal;
+use access::Permission;
+use admin::acls::{principal, removable_grants, remove_grants};
 use admin::node_users::harm_to_brokers;
 use admin::users::{Change, DEFAULT_ITERATIONS, alter_user};
 use maud::html;
@@ -15,24 +16,27 @@ use super::form::Form;
 use crate::command_line::CommandLine;
 use crate::pages::access::Rules;
 use crate::problem::{Answer, Problem};
-use crate::ui::form::Field;
+use crate::ui::form::{Field, checkbox};
 use crate::ui::format;
 use crate::viewer::Viewer;
 use crate::visit::Visit;
 
 /// `create-user`.
 pub(super) async fn create(visit: &Visit, form: &Form<'_>) -> Draft {
+    let mut grants = 0;
+    let plan = plan_creation(visit, form, &mut grants).await;
     let fields = html! {
         (Field::new("user", "Name").required().text(form.text("user")))
         div.fields {
             (Field::new("password", "Password").required().password("new-password"))
             (Field::new("repeated", "The password again").required().password("new-password"))
         }
+        @if grants > 0 { (checkbox("keep-acls", "Give the user the ACLs of its name", form.is_on("keep-acls"))) }
     };
-    Draft::new("Create a user", "Create", fields, plan_creation(visit, form).await)
+    Draft::new("Create a user", "Create", fields, plan)
 }
 
-async fn plan_creation(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
+async fn plan_creation(visit: &Visit, form: &Form<'_>, grants: &mut usize) -> Result<Plan, Hold> {
     let (viewer, name) = (Arc::clone(&visit.viewer), form.text("user").to_owned());
     if name.is_empty() {
         return Err(Hold::Incomplete("Enter a name to see what will be created.".to_owned()));
@@ -45,16 +49,21 @@ async fn plan_creation(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
         let text = "This user exists already. `klamm user passwd` changes a password.";
         return Err(Hold::Invalid(text.to_owned()));
     }
+    *grants = grants_of(&rules, &name).unwrap_or(0);
+    if *grants > 0 && !form.is_on("keep-acls") {
+        let text = "This name already has ACLs, perhaps from a deleted user. Remove them, or give them to this user.";
+        return Err(Hold::Invalid(text.to_owned()));
+    }
     let effect = html! {
         p {
             "Lets " strong { (format::name(&name)) } " log in with SCRAM-SHA-256 or SCRAM-SHA-512."
-            @if let Some(count @ 1..) = acls_of(&rules, &name) {
-                " The name already has " (format::plural(count, "ACL")) "."
-            }
+            @if *grants > 0 { " The name already has " (format::plural(*grants, "ACL")) "." }
             " The command asks for the password."
         }
     };
-    let command = CommandLine::new(&viewer, ["user", "create"]).name(&name);
+    let command = CommandLine::new(&viewer, ["user", "create"])
+        .name(&name)
+        .flag_if("--keep-acls", *grants > 0);
     let password = (form.raw("password") == form.raw("repeated")).then(|| Secret::new(form.raw("password").to_owned()));
     Ok(Plan::new(effect, command, async move {
         let change = Change::Set {
@@ -83,17 +92,19 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
     if let Some(harm) = harm_to_brokers(&mut *viewer.brokers().await?, &name, &ScramMechanism::ALL).await {
         return Err(Hold::Invalid(format!("The user can't be deleted, because {harm}.")));
     }
+    let grants = removable_grants(&viewer.connection, &name).await;
+    let grants = grants.map_err(|error| Hold::Invalid(format!("Use `klamm user delete`, because {error}.")))?;
     let effect = html! {
         p {
-            "The user can't log in with a password any more. Open connections, quotas and delegation tokens stay."
-            @if let Some(count @ 1..) = acls_of(&rules, &name) {
-                " The name keeps its " (format::plural(count, "ACL")) "."
-            }
+            "The user can't log in with a password any more. Its connections and delegation tokens end, and its quotas stay."
+            @if grants > 0 { " This also removes its " (format::plural(grants, "ACL")) " with ALLOW." }
         }
         @if viewer.user.as_ref() == Some(&name) { (warning("You are signed in as this user, and will be locked out.")) }
     };
     let command = CommandLine::new(&viewer, ["user", "delete"]).name(&name);
     Ok(Plan::new(effect, command, async move {
+        let removed = remove_grants(&viewer.connection, &name).await;
+        removed.map_err(|error| refused(error, "Alter on the cluster"))?;
         send(&viewer, &name, &changes).await?;
         Ok(Done::here(format!("Deleted user {name}")))
     }))
@@ -104,8 +115,12 @@ async fn send(viewer: &Viewer, name: &str, changes: &[(ScramMechanism, Change)])
     altered.map_err(|error| refused(error, "Alter on the cluster"))
 }
 
-/// The number of ACLs that name the user, if they can be listed.
-fn acls_of(rules: &Rules, name: &str) -> Option<usize> {
+/// The number of ACLs that allow something to the user, if they can be listed.
+fn grants_of(rules: &Rules, name: &str) -> Option<usize> {
     let (acls, principal) = (rules.acls.as_ref().ok()?.as_ref()?, principal(name));
-    Some(acls.iter().filter(|acl| acl.principal == principal).count())
+    Some(
+        acls.iter()
+            .filter(|acl| acl.principal == principal && acl.permission == Permission::Allow)
+            .count(),
+    )
 }

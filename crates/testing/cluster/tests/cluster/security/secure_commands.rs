@@ -162,7 +162,7 @@ fn commands_work_on_a_secured_cluster_and_name_refusals() {
     let dev = Dev::start(folder.path(), 0);
     dev.run("kafka-topics --create --topic orders --replica-assignment 1", "");
     users(&dev);
-    own_password(&dev);
+    reused_name(&dev);
     acls(&dev);
     tokens(&dev);
     wrong_logins(&dev);
@@ -170,20 +170,20 @@ fn commands_work_on_a_secured_cluster_and_name_refusals() {
     reauthentication(&Dev::start(folder.path(), 1_500));
 }
 
-/// The command needs one request for each mechanism, and one of them ends its own login.
-fn own_password(dev: &Dev<'_>) {
-    let log_in = |bits: u32, password: &str| {
-        let jaas = format!("sasl.jaas.config={MODULE} username=carol password={password};");
-        dev.write_config("carol", "sasl.", &format!("sasl.mechanism=SCRAM-SHA-{bits}\n{jaas}"));
-    };
+fn reused_name(dev: &Dev<'_>) {
     dev.run("user create carol", "first\n");
+    dev.write_login("carol", "carol", "first", "");
     dev.run("acl allow carol alter --cluster", "");
-    log_in(256, "first");
-    dev.run("user passwd carol --command-config carol", "second\n");
-    log_in(512, "second");
-    dev.run("user list --command-config carol", "");
-    dev.run("acl remove carol", "");
+    dev.run("acl deny carol read --topic salaries", "");
+    dev.says("user delete carol --command-config carol", 1, "log in as another user");
+    dev.run("user delete carol --keep-acls", "");
+    dev.says("user create carol", 1, "already has 1 ACL");
+    dev.run("user create carol --keep-acls", "second\n");
+    dev.says("user delete carol", 0, "removed ALLOW User:carol ALTER");
+    dev.run("user create carol", "third\n");
+    dev.says("acl check carol alter --cluster", 1, "denied");
     dev.run("user delete carol", "");
+    dev.run("acl remove carol --deny", "");
 }
 
 fn users(dev: &Dev<'_>) {
@@ -332,6 +332,6 @@ fn reauthentication(dev: &Dev<'_>) {
         Ok((consumer.output()[0].len() >= sent.len()).then_some(()))
     })
     .unwrap();
-    dev.run("user delete alice", "");
+    dev.run("user delete alice --keep-acls", "");
     assert_eq!(consumer.end(1, "invalid credentials"), sent);
 }
