@@ -1,4 +1,4 @@
-//! Finds the clients that could read records only because these get another topic name.
+//! Finds the clients that could read records only because these get another topic name, or go to another cluster.
 //!
 //! The ACLs of both names divide all clients into few classes: by the users that they name, and by the edges of their
 //! address ranges. So one client of each class is enough to try.
@@ -17,24 +17,32 @@ impl StandardAuthorizer {
     /// for all users that no ACL of these topics names.
     #[must_use]
     pub fn new_readers(&self, acls: &Acls, old: &str, new: &str) -> Vec<String> {
-        let filters = [old, new].map(|name| AclFilter {
+        self.new_readers_on(acls, old, (self, acls), new)
+    }
+
+    /// Like [`Self::new_readers`], for a topic `new` on a cluster with the `other` authorizer and ACLs.
+    #[must_use]
+    pub fn new_readers_on(&self, acls: &Acls, old: &str, other: (&Self, &Acls), new: &str) -> Vec<String> {
+        let [of_old, of_new] = [old, new].map(|name| AclFilter {
             resource_type: Some(ResourceType::Topic),
             resource_name: Some(name.to_owned()),
             pattern: PatternFilter::Match,
             ..AclFilter::default()
         });
-        let relevant: Vec<&Acl> = filters.iter().flat_map(|filter| acls.matching(filter)).collect();
+        let relevant: Vec<&Acl> = acls.matching(&of_old).chain(other.1.matching(&of_new)).collect();
         let users: BTreeSet<&str> = relevant.iter().filter_map(|acl| acl.user()).chain([WILDCARD]).collect();
         let gains = |user: &&str| {
             let principal = &Principal {
                 name: (*user).to_owned(),
             };
-            let may_read = |host, name| {
+            let may_read = |(authorizer, acls): (&Self, &Acls), host, name| {
                 let action = Action {
                     operation: Operation::Read,
                     resource: Resource::topic(name),
                 };
-                self.decide(acls, Requester { principal, host }, action).is_allowed()
+                authorizer
+                    .decide(acls, Requester { principal, host }, action)
+                    .is_allowed()
             };
             let own = relevant
                 .iter()
@@ -44,7 +52,7 @@ impl StandardAuthorizer {
                 .chain([HostPattern::Any]);
             patterns
                 .flat_map(edges)
-                .any(|host| may_read(host, new) && !may_read(host, old))
+                .any(|host| may_read(other, host, new) && !may_read((self, acls), host, old))
         };
         users
             .into_iter()

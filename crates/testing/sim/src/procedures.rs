@@ -189,6 +189,6 @@ pub(crate) fn copy_back(
         let status = client.status().await?;
         let mut sides = Sides::connect(&own, &source, &status).await?;
         let groups = ReturningGroups::of(&mut client, &mut sides, &status, Some(Further::Rewind)).await?;
-        admin::mirrors::copy_back(&mut sides, &status, topics, &groups, true, &mut ()).await
+        admin::mirrors::copy_back(&mut sides, &status, topics, &groups, false, true, &mut ()).await
     })
 }

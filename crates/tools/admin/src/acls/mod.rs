@@ -7,6 +7,7 @@ mod requests;
 mod text;
 
 pub use grant::{Grant, Roles};
+pub(crate) use of_user::{allows_without_acl, described};
 pub use of_user::{check_unused_name, removable_grants, remove_grants};
 pub use question::{Decision, Question};
 pub use requests::{check_operation, create_acls, delete_acls, describe_acls, parse_operation};

@@ -24,6 +24,9 @@ pub struct CopyBackArgs {
     /// What to do with groups that are further on the source than they are here [default: refuse]
     #[arg(long, value_parser = Further::parser(), value_name = "ACTION")]
     further: Option<Further>,
+    /// Copy records even if the source's ACLs let more users read them
+    #[arg(long)]
+    accept_new_readers: bool,
     #[command(flatten)]
     selected: Selected,
 }
@@ -43,6 +46,7 @@ impl CopyBackArgs {
             &mirror,
             self.selected.pattern(),
             &groups,
+            self.accept_new_readers,
             !self.dry_run,
             &mut Progress::begin(),
         )

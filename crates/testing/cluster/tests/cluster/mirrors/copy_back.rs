@@ -5,7 +5,7 @@ use rdkafka::consumer::Consumer as _;
 use rdkafka::producer::Producer as _;
 
 use super::clients::{ORDERS, PATIENCE, Place};
-use super::sites::{STOP, Site, nodes, two_sites};
+use super::sites::{STOP, Site, nodes, nodes_with_acls, two_sites};
 
 const COPY_BACK: &str = "mirror copy-back old";
 const SECOND: Place = ("orders", 1);
@@ -167,4 +167,24 @@ fn an_abort_on_the_source_leaves_the_way_open_and_a_dry_run_knows_its_limits() {
     new.write(ORDERS, "b");
     new.says(COPY_BACK, "Copied 1 record ");
     old.comes_to_have(ORDERS, "2:a 3:b");
+}
+
+#[test]
+fn records_return_only_to_their_readers() {
+    let (old, new) = two_sites(&nodes_with_acls(1));
+    old.run("acl allow app read --topic orders");
+    old.run("acl allow eve read --topic orders");
+    new.run("mirror start old --wait");
+    new.run(STOP);
+    new.run("acl remove eve");
+    new.says(COPY_BACK, "Copied 0 records");
+    new.write(ORDERS, "secret");
+    new.refuses(COPY_BACK, "User:eve may read it on the source, but not here");
+    assert!(old.read(ORDERS).is_empty());
+    new.says(
+        &format!("{COPY_BACK} --accept-new-readers --dry-run"),
+        "Would copy 1 record",
+    );
+    old.run("acl remove eve");
+    new.says(COPY_BACK, "Copied 1 record");
 }

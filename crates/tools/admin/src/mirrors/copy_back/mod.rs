@@ -5,6 +5,7 @@
 
 mod groups;
 mod partition;
+mod readers;
 mod returning_groups;
 mod run;
 mod unlinked;

@@ -12,6 +12,7 @@ use wire::messages::DescribeClusterRequest;
 
 use super::groups::{Commits, own_commits};
 use super::partition::WayBack;
+use super::readers::new_readers;
 use super::returning_groups::ReturningGroups;
 use super::unlinked::unlinked_topics;
 use crate::groups::TopicPartition;
@@ -61,6 +62,7 @@ pub async fn copy_back(
     mirror: &MirrorStatus,
     topics: &str,
     returning: &ReturningGroups,
+    accepts_new_readers: bool,
     writes: bool,
     progress: &mut dyn Gauge,
 ) -> Result<CopiedBack> {
@@ -75,6 +77,11 @@ pub async fn copy_back(
         result.survey(sides, topic, &groups, &mut ways).await?;
     }
     let unchecked = result.check_limits(sides, &ways).await?;
+    if !accepts_new_readers {
+        let with_records = ways.iter().filter(|(_, way)| !way.left.is_empty());
+        let topics = with_records.map(|((topic, _), _)| topic.as_str()).collect();
+        result.findings.extend(new_readers(sides, topics).await);
+    }
     result.check = check_of(&result.findings);
     result.is_refused = !result.check.is_yes();
     if result.is_refused {
