@@ -25,7 +25,7 @@ mod succession;
 mod topic_configs;
 mod users;
 
-pub use acls::{AclChanges, LocalAcls};
+pub use acls::{AclChanges, LocalAcls, SourceGroups};
 pub use after_stop::{AfterStop, ends_before_stop, records_of_new_topic};
 pub use audit::{Audit, AuditStep, BareEnd, OpenTransaction, Proof};
 pub use comparison::{Demand, Quiet, SourceOffsets, compare_partition, late_records, missing_start, skipped_records};

@@ -6,7 +6,9 @@ use access::Acl;
 use metadata::proto::change_mirror_request::Change;
 use metadata::proto::{CopyAcls, MirrorFinding};
 use mirror::finding::{blocking, note, unchecked};
-use mirror::{AclChanges, LocalAcls, Pattern, differing_quotas, missing_users, surplus_quotas, surplus_users};
+use mirror::{
+    AclChanges, LocalAcls, Pattern, SourceGroups, differing_quotas, missing_users, surplus_quotas, surplus_users,
+};
 use types::ErrorCode;
 
 use crate::Mirrors;
@@ -24,14 +26,21 @@ pub(crate) async fn copy_acls(mirrors: &Mirrors, setup: &Setup) -> Result<Vec<Mi
     let Some(mut acls) = acls_to_copy(mirrors, &setup.source, &mut findings).await? else {
         return Ok(findings);
     };
-    let mut changes: AclChanges = with_local(mirrors, setup, |local| local.changes(&acls));
+    let mut groups = SourceGroups::default();
+    if with_local(mirrors, setup, |local| local.needs_groups(&acls))
+        && let Ok(list) = setup.source.list_groups(&|_| true, true).await
+    {
+        groups.ids.extend(list.groups().map(|(id, _)| id.clone()));
+        groups.is_complete = list.findings.is_empty();
+    }
+    let mut changes: AclChanges = with_local(mirrors, setup, |local| local.changes(&acls, &groups));
     if !changes.removed.is_empty() {
         // A broker of the source may be behind, so the next one must agree.
         let Some(second) = acls_to_copy(mirrors, &setup.source, &mut findings).await? else {
             return Ok(findings);
         };
         acls.extend(second);
-        changes = with_local(mirrors, setup, |local| local.changes(&acls));
+        changes = with_local(mirrors, setup, |local| local.changes(&acls, &groups));
     }
     if !changes.removed.is_empty() {
         // The topics are asked last, so that they show every loss that the ACLs have shown.

@@ -6,6 +6,7 @@ use access::{Acl, Operation, Permission, ResourceType};
 use metadata::proto::{MirrorFinding, MirrorState};
 
 use super::local::{EVERYONE, LocalAcls, is_about, prefix, subject};
+use super::narrowing::SourceGroups;
 use crate::finding::{blocking, note};
 
 /// The changes, in an order in which no step allows more than the state before or after them.
@@ -36,11 +37,11 @@ impl AclChanges {
 }
 
 impl LocalAcls<'_> {
-    /// The changes for a source with exactly these ACLs.
+    /// The changes for a source with exactly these ACLs. `groups` may be empty unless [`Self::needs_groups`].
     #[must_use]
-    pub fn changes(&self, source: &BTreeSet<Acl>) -> AclChanges {
+    pub fn changes(&self, source: &BTreeSet<Acl>, groups: &SourceGroups) -> AclChanges {
         let (mut changes, present) = (AclChanges::default(), BTreeSet::from_iter(self.all.iter()));
-        let source = &self.narrowed(source, &mut changes.findings);
+        let source = &self.narrowed(source, groups, &mut changes.findings);
         for acl in source.iter().filter(|acl| !present.contains(acl) && self.follows(acl)) {
             if let Err(error) = acl.validate() {
                 changes.findings.push(blocking(

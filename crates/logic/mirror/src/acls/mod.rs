@@ -11,3 +11,4 @@ mod tests;
 
 pub use changes::AclChanges;
 pub use local::LocalAcls;
+pub use narrowing::SourceGroups;

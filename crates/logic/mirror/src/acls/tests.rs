@@ -2,7 +2,7 @@ use access::{Acl, Acls, Operation, PatternType, Permission, ResourceType};
 use metadata::proto::MirrorSeverity::{self, Blocking, Note};
 use metadata::proto::{MirrorFinding, MirrorState};
 
-use super::{AclChanges, LocalAcls};
+use super::{AclChanges, LocalAcls, SourceGroups};
 use crate::{Filter, Pattern};
 
 const WRITER: &str = "ALLOW app WRITE TOPIC orders";
@@ -41,6 +41,8 @@ struct Here<'a> {
     exclude: &'a str,
     allows_without_acl: bool,
     lacks_native: bool,
+    /// The source's groups, if their list is complete.
+    groups: Option<&'a [&'a str]>,
 }
 
 impl Here<'_> {
@@ -70,7 +72,11 @@ impl Here<'_> {
     }
 
     fn changes(self, source: &[&str]) -> AclChanges {
-        self.with(|local| local.changes(&acls(source)))
+        let groups = SourceGroups {
+            ids: self.groups.into_iter().flatten().map(|id| (*id).to_owned()).collect(),
+            is_complete: self.groups.is_some(),
+        };
+        self.with(|local| local.changes(&acls(source), &groups))
     }
 
     fn fences(self) -> Vec<MirrorSeverity> {
@@ -295,4 +301,51 @@ fn the_sources_administrators_get_no_control_of_this_clusters_own_topics() {
         assert_eq!(created(false), acls::<Vec<_>>(&[describe]));
         assert_eq!(created(true).len(), 2);
     }
+}
+
+#[test]
+fn a_wildcard_opens_only_the_sources_groups_while_this_cluster_has_its_own_topics() {
+    let (wildcard, narrowed) = (&["ALLOW app READ GROUP *"], &["ALLOW app READ GROUP billing"]);
+    let changed = |copied: &[&str], groups: Option<&[&str]>, lacks_native| {
+        let here = Here {
+            copied,
+            groups,
+            lacks_native,
+            ..Here::default()
+        };
+        let changes = here.changes(wildcard);
+        [changes.created, changes.removed]
+    };
+    let expected = |created: &[&str], removed: &[&str]| [created, removed].map(acls::<Vec<_>>);
+    assert_eq!(
+        changed(wildcard, Some(&["billing", "*"]), false),
+        expected(narrowed, wildcard)
+    );
+    assert_eq!(changed(wildcard, None, false), expected(&[], wildcard));
+    assert_eq!(changed(narrowed, None, false), expected(&[], &[]));
+    assert_eq!(changed(narrowed, Some(&[]), false), expected(&[], narrowed));
+    assert_eq!(changed(narrowed, None, true), expected(wildcard, narrowed));
+}
+
+#[test]
+fn prefixes_of_transactional_ids_and_rights_to_tokens_are_left_to_the_operator() {
+    let (prefix, single) = (
+        "ALLOW app WRITE TRANSACTIONAL_ID app-*",
+        "ALLOW app WRITE TRANSACTIONAL_ID tx",
+    );
+    let source = &[prefix, single, "ALLOW eve CREATE_TOKENS USER User:admin"];
+    let is_blocked = |changes: &AclChanges| changes.findings.iter().any(|it| it.severity() == Blocking);
+    let changes = Here::default().changes(source);
+    assert!(is_blocked(&changes));
+    assert_eq!(changes.created, [acl(single)]);
+    let decided = Here {
+        own: &["ALLOW app WRITE TRANSACTIONAL_ID app-eu-*"],
+        ..Here::default()
+    };
+    assert!(!is_blocked(&decided.changes(source)));
+    let standby = Here {
+        lacks_native: true,
+        ..Here::default()
+    };
+    assert_eq!(standby.changes(source).created.len(), 3);
 }

@@ -231,3 +231,18 @@ fn a_failback_waits_until_a_revoked_acl_is_gone() {
     old.comes_to_say("mirror check back", "Nothing is missing");
     old.run("mirror stop back --quiet-for 0");
 }
+
+#[test]
+fn a_wildcard_opens_no_group_of_this_cluster() {
+    let (old, new) = two_sites(&nodes_with_acls(1));
+    new.run("topic create native");
+    old.commit("billing", ORDERS, 0);
+    old.run("acl allow app read --group *");
+    new.run("mirror start old --wait");
+    new.comes_to_say("acl list app", "billing");
+    new.refuses("acl check app read --group native", "denied");
+    old.run("acl allow app write --transactional-id app-*");
+    new.refuses("mirror check old", "it isn't copied");
+    new.run("acl allow app write --transactional-id app-eu-*");
+    new.comes_to_say("mirror check old", "Nothing is missing");
+}
