@@ -19,4 +19,4 @@ mod schema;
 
 pub use findings::{Finding, InvalidSchema, Misfit, Verdict};
 pub use format::{Format, Import, Origin, parse};
-pub use schema::{MapEntries, Schema};
+pub use schema::{MapEntries, Numbered, Schema};

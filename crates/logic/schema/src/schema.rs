@@ -41,6 +41,11 @@ pub trait Schema: Any + Debug + Send + Sync {
     /// Whether a consumer with this schema can read records that were written with `writer`.
     fn can_read(&self, writer: &dyn Schema) -> Verdict;
 
+    /// The file's own fields and enum values, if records hold their numbers in place of their names.
+    fn numbers(&self) -> Vec<Numbered> {
+        Vec::new()
+    }
+
     /// The full name of the record's type, for the strategies that name a subject after it. There are two if a
     /// message index has two meanings.
     fn record_names(&self, payload: Payload<'_>) -> Vec<String>;
@@ -66,6 +71,17 @@ pub trait Schema: Any + Debug + Send + Sync {
     fn with_map_entries(&self, _entries: MapEntries) -> Option<Arc<dyn Schema>> {
         None
     }
+}
+
+/// A field or an enum value of Protobuf.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Numbered {
+    /// Its message or enum, without the package.
+    pub scope: String,
+    /// Its name.
+    pub name: String,
+    /// Its number.
+    pub number: i32,
 }
 
 /// Whether the hidden messages of Protobuf's maps count in a record's message index.

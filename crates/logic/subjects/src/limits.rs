@@ -16,3 +16,5 @@ pub(crate) const SUBJECT_BYTES_MAX: usize = 1024;
 pub(crate) const SEARCHED_VERSIONS_MAX: usize = 1000;
 /// The reasons in an answer about compatibility, and also its warnings.
 pub(crate) const FINDINGS_MAX: usize = 50;
+/// The texts of the earlier versions whose Protobuf numbers a request compares, newest first.
+pub(crate) const NUMBERED_BYTES_MAX: usize = 32 << 20;

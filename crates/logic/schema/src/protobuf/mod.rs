@@ -13,6 +13,7 @@ mod indexes;
 mod layout;
 mod link;
 mod normalize;
+mod numbers;
 mod options;
 mod print;
 mod schema;

@@ -8,11 +8,11 @@ use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
 use super::indexes::Messages;
 use super::layout::{Layout, Layouts};
 use super::link::Linker;
-use super::{compatibility, decode, descriptor, encode, example, indexes, normalize, options, print, wire};
+use super::{compatibility, decode, descriptor, encode, example, indexes, normalize, numbers, options, print, wire};
 use crate::example::Trail;
 use crate::framing::Payload;
 use crate::schema::in_same_format;
-use crate::{Format, Import, InvalidSchema, MapEntries, Misfit, Origin, Schema, Verdict};
+use crate::{Format, Import, InvalidSchema, MapEntries, Misfit, Numbered, Origin, Schema, Verdict};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Protobuf {
@@ -121,6 +121,12 @@ impl Schema for Protobuf {
         in_same_format(writer, |writer: &Self| {
             compatibility::compare((&self.linked, &self.layouts), (&writer.linked, &writer.layouts))
         })
+    }
+
+    fn numbers(&self) -> Vec<Numbered> {
+        let mut all = Vec::new();
+        numbers::collect("", &self.written.message_type, &self.written.enum_type, &mut all);
+        all
     }
 
     fn record_names(&self, payload: Payload<'_>) -> Vec<String> {

@@ -1,6 +1,6 @@
 //! The seven compatibility levels: which versions a new schema is compared with, and in which direction.
 
-use schema::{Finding, Origin, Schema};
+use schema::{Finding, Format, Origin, Schema};
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Outcome};
@@ -10,8 +10,9 @@ use super::config::LEVEL;
 use super::contract::property;
 use super::refusal::Refusal;
 use super::request::Call;
-use crate::limits::FINDINGS_MAX;
+use crate::limits::{FINDINGS_MAX, NUMBERED_BYTES_MAX, SEARCHED_VERSIONS_MAX};
 use crate::store::definition::Definition;
+use crate::store::numbering::Arrivals;
 use crate::store::versions::Version;
 
 /// One of [`Level::NAMES`].
@@ -83,7 +84,7 @@ impl<'a> Call<'a> {
                         .collect(),
                 }
             }
-            Match::New(schema) => self.compare(subject, &*schema, self.predecessors(subject, &candidate.definition))?,
+            Match::New(schema) => self.judge(subject, &candidate.definition, &*schema)?,
         };
         Ok(self.verdict(report))
     }
@@ -107,7 +108,7 @@ impl<'a> Call<'a> {
         definition: &Definition,
         schema: &dyn Schema,
     ) -> Result<(), Refusal> {
-        let Report { breaks, .. } = self.compare(subject, schema, self.predecessors(subject, definition))?;
+        let Report { breaks, .. } = self.judge(subject, definition, schema)?;
         if breaks.is_empty() {
             return Ok(());
         }
@@ -117,6 +118,49 @@ impl<'a> Call<'a> {
             self.level(subject).name()
         );
         Err(Refusal::Incompatible(subject.to_owned(), details))
+    }
+
+    fn judge(&self, subject: &str, definition: &Definition, new: &dyn Schema) -> Result<Report, Refusal> {
+        let mut report = self.compare(subject, new, self.predecessors(subject, definition))?;
+        if report.breaks.is_empty() && self.level(subject).reach() == 1 && new.format() == Format::Protobuf {
+            report
+                .breaks
+                .extend(self.reused_number(new, self.predecessors(subject, definition))?);
+        }
+        Ok(report)
+    }
+
+    /// Finds a field or an enum value that takes the number which another had before the latest version.
+    fn reused_number(
+        &self,
+        new: &dyn Schema,
+        versions: impl Iterator<Item = &'a Version>,
+    ) -> Result<Option<String>, Refusal> {
+        let numbers = |version| self.state.numbers_of(version, || self.need_time());
+        let mut versions = versions.take(SEARCHED_VERSIONS_MAX);
+        let Some(latest) = versions.next() else {
+            return Ok(None);
+        };
+        let (arrivals, mut bytes) = (Arrivals::new(new.numbers(), numbers(latest)?), 0);
+        for version in versions {
+            bytes += version.definition.schema.len();
+            if arrivals.is_empty() || bytes > NUMBERED_BYTES_MAX {
+                break;
+            }
+            if let Some(taken) = arrivals.mixed_up_with(numbers(version)?) {
+                let finding = Finding {
+                    kind: "FIELD_NUMBER_REUSED",
+                    field: format!("{}.{}", taken.scope, taken.name),
+                    problem: format!(
+                        "another name has the number {} in version {}",
+                        taken.number, version.version
+                    ),
+                    advice: "use a new number, or delete that version once no record has it".to_owned(),
+                };
+                return Ok(Some(finding.to_string()));
+            }
+        }
+        Ok(None)
     }
 
     fn level(&self, subject: &str) -> Level {

@@ -6,6 +6,7 @@ pub(crate) mod definition;
 pub(crate) mod gaps;
 pub(crate) mod imports;
 pub(crate) mod normal_form;
+pub(crate) mod numbering;
 pub(crate) mod record;
 pub(crate) mod state;
 pub(crate) mod versions;

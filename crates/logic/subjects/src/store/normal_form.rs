@@ -51,8 +51,9 @@ impl State {
             return Ok(known.normalized);
         }
         may_parse()?;
-        let schema = self.parse(&version.definition, Origin::Stored);
-        let normalized = schema.ok().map(|schema| normal_hash(&*schema));
+        let schema = self.parse(&version.definition, Origin::Stored).ok();
+        version.numbering.remember(schema.as_deref());
+        let normalized = schema.map(|schema| normal_hash(&*schema));
         remembered.get_or_init(|| Hashes { imports, normalized });
         Ok(normalized)
     }

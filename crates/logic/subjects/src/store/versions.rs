@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use super::definition::hash;
 use super::normal_form::NormalForm;
+use super::numbering::Numbering;
 use super::record::SchemaValue;
 
 /// A version of a subject. It may be soft-deleted.
@@ -17,6 +18,7 @@ pub(crate) struct Version {
     pub(crate) value: SchemaValue,
     pub(crate) fingerprint: Uuid,
     pub(super) normal_form: NormalForm,
+    pub(super) numbering: Numbering,
     /// The version's place in the order of the log.
     arrival: u64,
 }
@@ -156,6 +158,7 @@ impl Versions {
         let version = Arc::new(Version {
             fingerprint: value.definition.fingerprint(),
             normal_form: NormalForm::default(),
+            numbering: Numbering::default(),
             arrival: with_same_id.map_or(self.arrivals, |old| old.arrival),
             value,
         });

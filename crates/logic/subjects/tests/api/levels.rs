@@ -84,3 +84,39 @@ fn a_first_version_gets_warnings_too() {
     assert_eq!(verdict["is_compatible"], true);
     assert!(verdict["warnings"][0].as_str().unwrap().contains("pattern"));
 }
+
+#[test]
+fn protobuf_numbers_cannot_be_swapped_in_several_steps() {
+    let body = |text: &str| {
+        let text = format!("syntax = 'proto3'; message O {{ {} }}", text.replace('#', "bool "));
+        json!({"schemaType": "PROTOBUF", "schema": text})
+    };
+    for (steps, is_accepted) in [
+        ("#a=1; #b=2; | #a=3; #b=4; | #a=2; #b=1;", false),
+        ("#a=1; #b=2; | #c=3; | #d=4; | #a=2; #b=1;", false),
+        ("#a=1; #b=2; | #x=1; #y=2; | #b=1; #a=2;", false),
+        ("#a=1; | #a=2; | #a=2; #c=1;", false),
+        (
+            "enum E {X=0; Y=1; Z=2;} | enum E {X=0;} | enum E {X=0; Z=1; Y=2;}",
+            false,
+        ),
+        ("#a=1; #b=2; | #c=3; | #a=1; #b=2; #c=3;", true),
+        ("#a=1; | #b=1; | #c=1;", true),
+        ("#a=1; #b=2; | #c=3; | message N { #a=2; #b=1; }", true),
+        // Another registry has accepted a swap. That must not block later versions.
+        ("#a=1; #b=2; | #a=2; #b=1; | #a=2; #b=1; #c=3;", true),
+    ] {
+        let (earlier, new) = steps.rsplit_once('|').unwrap();
+        let mut registry = Registry::new();
+        for (number, text) in (1..).zip(earlier.split('|')) {
+            registry.append_version("a", number, number, body(text));
+        }
+        let verdict = registry.send("POST /compatibility/subjects/a/versions", &body(new));
+        assert_eq!(verdict["is_compatible"], is_accepted, "{steps}");
+        if !is_accepted {
+            assert_refused(registry.register("a", &body(new)), 409, "in version 1");
+            registry.put("/config/a", json!({"compatibility": "NONE"}));
+        }
+        assert_eq!(code(&registry.register("a", &body(new))), 200, "{steps}");
+    }
+}
