@@ -93,7 +93,8 @@ class ClusterTest(unittest.TestCase):
 
     def test_tls_scram_and_acls(self) -> None:
         node_password = json.dumps({"sasl.interbroker.password": AWKWARD})
-        manifests = render("secure", node_password, "schemaRegistry.enabled=true", files=SECURE)
+        guest_acl = "provisioning.postScript=klamm acl allow guest read --topic visits"
+        manifests = render("secure", node_password, guest_acl, "schemaRegistry.enabled=true", files=SECURE)
         Path("ca.crt").write_bytes(secret(manifests, "secure-kafka-tls")["ca.crt"])
         app, guest = secret(manifests, "secure-kafka-user-passwords")["client-passwords"].decode().split(",")
         pods = start_nodes(manifests)
@@ -135,6 +136,11 @@ class ClusterTest(unittest.TestCase):
             self.assertEqual(shell("klamm consume orders --timeout 50s --from-beginning -n 1"), "hello\n")
         log_in("admin", "other")
         self.assertNotIn("guest", shell("klamm user list") + shell("klamm acl list"))
+        # No node has a copy of a client's password that would outlive its change.
+        shell("echo changed | klamm user passwd app")
+        log_in("app", AWKWARD, "PLAIN")
+        self.assert_refused("klamm topic list", "authenticat|login")
+        log_in("admin", "other", "PLAIN")
         shell("echo own | klamm user create guest")
         run_job(manifests)
         self.assertIn("guest", shell("klamm user list"))

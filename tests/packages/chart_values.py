@@ -168,6 +168,17 @@ class ValuesTest(unittest.TestCase):
         old = render("shop", only_plain, files=())
         self.assertNotEqual(template(render("shop", only_plain, more, files=(), installed=old)), template(old))
 
+    def test_nodes_have_the_clients_passwords_only_while_the_metadata_lacks_them(self) -> None:
+        def has_passwords(*values: str, installed: list[Manifest] | None = None) -> bool:
+            script = first(render("shop", *values, files=(), installed=installed), "ConfigMap")["data"]["credentials.sh"]
+            return "${passwords[index]}" in script
+
+        only_plain = "sasl.enabledMechanisms=PLAIN"
+        self.assertFalse(has_passwords())
+        self.assertFalse(has_passwords(installed=render("shop", files=())))
+        self.assertTrue(has_passwords(only_plain))
+        self.assertTrue(has_passwords(installed=render("shop", only_plain, files=())))
+
     def test_changes_that_installed_nodes_cant_follow_are_refused(self) -> None:
         old = render("shop")
         render("shop", "controller.persistence.size=20480Mi", installed=old)

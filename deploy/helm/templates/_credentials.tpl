@@ -56,12 +56,16 @@ store_settings() {
 
 node_settings() {
   local index plain= first=
+  {{- /*
+  With SCRAM, the job stores the clients' passwords in the metadata, and PLAIN checks them there. A copy in the settings would stay
+  valid after a change or a deletion. The upgrade that turns SCRAM on still needs it, because the job runs after the pods.
+  */}}
+  {{- $installed := $state.installed | default dict }}
+  {{- if or (not $state.scramMechanisms) (and (get $installed "users") (not (get $installed "scram-users"))) }}
   for index in "${!users[@]}"; do
     plain+=$(option "user_${users[index]}" "${passwords[index]}")
-    {{- range $state.scramMechanisms }}
-    first+=",{{ . }}=[name=${users[index]},iterations={{ $state.scramIterations }},password=\"${passwords[index]}\"]"
-    {{- end }}
   done
+  {{- end }}
   {{- if $state.tls }}
   store_settings
   {{- end }}

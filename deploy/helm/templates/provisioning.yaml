@@ -7,7 +7,7 @@
     {{- with $text }}{{ $_ := set $scripts $key (tpl . $) }}{{ end }}
   {{- end }}
 {{- end }}
-{{- /* A new cluster gets its SCRAM users from the nodes' settings. On existing volumes, only the job can change them. */}}
+{{- /* Only the job creates, changes and deletes the clients' SCRAM users. */}}
 {{- $former := get ($state.installed | default dict) "scram-users" }}
 {{- $hasScram := or $former (and $state.sasl $state.scramMechanisms) (contains "SCRAM" $state.betweenNodes) }}
 {{- /* A controller whose vote was removed doesn't take it back by itself when it returns with its old volume. */}}

@@ -119,7 +119,7 @@ fn plain_users(view: &mut View<'_, '_>, jaas: &Jaas) -> BTreeMap<String, Secret>
     let options = jaas.options(Mechanism::Plain, "user_");
     if jaas.modules.is_empty() {
         jaas.report_missing(view, Mechanism::Plain, "user_NAME=\"PASSWORD\"");
-    } else if options.is_empty() {
+    } else if options.is_empty() && !view.get("klamm.sasl.plain.from.scram", Reader::boolean) {
         let message = "no user can log in with PLAIN: add user_NAME=\"PASSWORD\" to the PlainLoginModule";
         view.reader.doubtful(&jaas.origin, message);
     }
