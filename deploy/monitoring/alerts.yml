@@ -158,7 +158,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.group }}: failing records have filled a window in {{ $labels.topic }}, which slows or stops all keys of that partition"
+          summary: "{{ $labels.group }}: failing records hold up a window in {{ $labels.topic }}, which slows or stops the other records of that partition"
           action: "klamm group describe names the records. Fix the worker, let it reject them, or give the group a dead-letter topic."
       - alert: KlammDeadLettersStuck
         expr: klamm_share_dead_letters_waiting > 0 and increase(klamm_share_dead_letters_written_total[5m]) == 0

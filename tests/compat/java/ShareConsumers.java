@@ -75,7 +75,7 @@ public final class ShareConsumers {
     }
 
     private static void deliveryLimit() throws Exception {
-        String name = queue("limit", 1, Map.of());
+        String name = queue("limit", 1, Map.of("share.delivery.count.limit", "5"));
         writeBatch(name, 1);
         try (var member = member(name, Map.of())) {
             Clients.expect(List.of("0/1", "0/2", "0/3", "0/4", "0/5"), deliveries(take(member, 5, record -> AcknowledgeType.RELEASE)));

@@ -20,7 +20,7 @@ pub(super) const SHARE_GROUPS: &[Row] = &[
     Row(
         "klamm_share_group_blocked_records",
         Gauge,
-        "Records of failing keys that take half or more of an ordered group's full window, or 0",
+        "Records retried beyond the delivery limit; with the order, those of failing keys in half of a full window",
         ShareBlocked,
     ),
     Row(

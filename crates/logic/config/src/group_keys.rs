@@ -36,7 +36,7 @@ pub const GROUP_KEYS: &[ConfigKey] = keys! {
     "share.auto.offset.reset": String = "latest", ShareOffsetReset; ClusterWide Acts;
         "The first offset of a new share group: earliest, latest, or by_duration: with an ISO 8601 duration.";
     "share.delivery.count.limit": Int = "5", AtLeast(2); ClusterWide Acts;
-        "The most delivery attempts for a record.";
+        "The most delivery attempts for a record. The default applies only with a dead-letter topic.";
     "share.heartbeat.interval.ms": Int = "5000", AtLeast(1); ClusterWide Acts;
         "Heartbeat interval of the group's members.";
     "share.isolation.level": String = "read_uncommitted", OneOf(&["read_committed", "read_uncommitted"]); ClusterWide Acts;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use types::{Offset, TimestampMs};
 
 use crate::heads::count;
-use crate::range::{InFlight, RecordState};
+use crate::range::{InFlight, RecordState, length};
 use crate::share_partition::SharePartition;
 use crate::stored::FINISHED_COUNT;
 
@@ -98,8 +98,23 @@ impl SharePartition {
 
     /// With the order, the records of keys whose head keeps failing, if they take at least half of a full window.
     /// Otherwise 0: every backlog fills the window, and a few failing keys stop no other (ORD-3).
+    ///
+    /// Without the order, the records that are retried beyond the limit. One is enough to stop the window.
     #[must_use]
     pub fn blocked_records(&self) -> i64 {
+        if !self.is_ordered() {
+            let is_retried = |range: &&InFlight| {
+                matches!(range.record_state(), RecordState::Available | RecordState::Acquired)
+                    && range.deliveries >= self.rules.delivery_limit
+                    && !self.rules.gives_up_after(range.deliveries)
+            };
+            return self
+                .window
+                .ranges()
+                .filter(is_retried)
+                .map(|range| length(&range.offsets))
+                .sum();
+        }
         if count(self.order.records.len()) < self.rules.window {
             return 0;
         }

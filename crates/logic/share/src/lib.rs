@@ -21,8 +21,10 @@
 //! - SHR-5: a record's dead letter is committed before the start offset passes the record.
 //! - SHR-6: a new record is acquired only if its batch starts inside the window's bound.
 //!
+//! Without a dead-letter topic, the delivery limit applies only if the operator has set it.
+//!
 //! A group may keep the order of each key. `heads` and `handover` have the rules for that. Without a dead-letter topic,
-//! such a group has no delivery limit.
+//! such a group never has a delivery limit.
 //!
 //! A change is never taken back. If its write fails, it may have been stored all the same, so it is written again.
 //! [`SharePartition::violated_invariant`] checks what one state can show. The simulation checks the rest.

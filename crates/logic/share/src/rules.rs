@@ -2,6 +2,9 @@
 
 /// The shortest wait of a record that returns although it has reached the delivery limit.
 const OVER_LIMIT_DELAY_MS: i64 = 1_000;
+/// Without the order, that wait grows with each further delivery, up to this many times. The oldest available record
+/// goes first and alone, so a few failing ones would otherwise take every fetch.
+const OVER_LIMIT_STEPS: i64 = 30;
 
 /// The settings of one share group. All but the order may change at any time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -10,6 +13,8 @@ pub struct ShareRules {
     pub lock_ms: i64,
     /// How often a record is delivered at most (`share.delivery.count.limit`).
     pub delivery_limit: i16,
+    /// Whether the operator has set that limit, for the group or the broker.
+    pub is_limit_set: bool,
     /// The bound of the window, in offsets or, with the order, in unfinished records (`share.partition.max.record.locks`).
     pub window: i64,
     /// Whether members may renew their locks (`share.renew.acknowledge.enable`).
@@ -29,17 +34,22 @@ pub struct ShareRules {
 impl ShareRules {
     /// How long a record waits that was returned after this number of deliveries.
     pub(crate) fn retry_delay_after(&self, deliveries: i16) -> i64 {
-        let is_over_limit = self.is_ordered && deliveries >= self.delivery_limit;
+        let steps = match i64::from(deliveries) - i64::from(self.delivery_limit) {
+            0.. if self.is_ordered => 1,
+            beyond @ 0.. if !self.gives_up_after(deliveries) => OVER_LIMIT_STEPS.min(beyond + 1),
+            _ => 0,
+        };
         self.retry_delay_ms
             .saturating_mul(deliveries.into())
             .min(self.retry_delay_max_ms)
-            .max(if is_over_limit { OVER_LIMIT_DELAY_MS } else { 0 })
+            .max(steps * OVER_LIMIT_DELAY_MS)
     }
 
-    /// Whether a record is given up that was returned after this number of deliveries. With the order that needs a
-    /// dead-letter topic, because the key's next record would hide the loss.
+    /// Whether a record is given up that was returned after this number of deliveries. That needs a dead-letter
+    /// topic, or a limit that the operator has set. With the order it always needs the topic, because the key's next
+    /// record would hide the loss.
     pub(crate) fn gives_up_after(&self, deliveries: i16) -> bool {
-        deliveries >= self.delivery_limit && (self.has_dead_letters || !self.is_ordered)
+        deliveries >= self.delivery_limit && (self.has_dead_letters || (self.is_limit_set && !self.is_ordered))
     }
 
     /// After this number of deliveries, a record may be poison, and is delivered with fewer neighbours. It is half the

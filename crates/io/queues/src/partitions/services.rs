@@ -68,6 +68,7 @@ impl Services {
             rules: ShareRules {
                 lock_ms: millis(settings.record_lock_duration),
                 delivery_limit: settings.delivery_count_limit,
+                is_limit_set: settings.is_delivery_limit_set,
                 window: settings.max_record_locks.into(),
                 may_renew: settings.renew_enabled,
                 has_dead_letters: settings.dead_letters.is_some(),

@@ -57,7 +57,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "group.share.assignors": List = "simple", NonEmptyList; ReadOnly Accepts;
         "Assignors of share groups.";
     "group.share.delivery.count.limit": Int = "5", Between(2, 10); ReadOnly Acts;
-        "The most delivery attempts for a record.";
+        "The most delivery attempts for a record. The default applies only with a dead-letter topic.";
     "group.share.heartbeat.interval.ms": Int = "5000", AtLeast(1); ReadOnly Acts;
         "Heartbeat interval of members of share groups.";
     "group.share.max.assignment.interval.ms": Int = "15000", AtLeast(0); ReadOnly Acts;

@@ -44,6 +44,8 @@ pub struct ShareGroupSettings {
     pub record_lock_duration: Duration,
     /// The most deliveries of one record.
     pub delivery_count_limit: i16,
+    /// Whether the group or the broker sets that limit. The default alone drops no record.
+    pub is_delivery_limit_set: bool,
     /// The size of a share-partition's window of records in flight.
     pub max_record_locks: u32,
     /// Where the group starts in a topic that it hasn't read before.
@@ -118,6 +120,7 @@ impl ShareConfig {
         let reset = layers.text("share.auto.offset.reset").and_then(ShareOffsetReset::parse);
         let record_lock_duration = time("share.record.lock.duration.ms", usual.record_lock_duration);
         let assignment_interval = layers.milliseconds_of_broker(ASSIGNMENT_INTERVAL);
+        let delivery_limit = layers.number("share.delivery.count.limit", bounds);
         ShareGroupSettings {
             session_timeout: time("share.session.timeout.ms", usual.session_timeout),
             heartbeat_interval: time("share.heartbeat.interval.ms", usual.heartbeat_interval),
@@ -126,9 +129,8 @@ impl ShareConfig {
                 assignment_interval.unwrap_or(usual.assignment_interval),
             ),
             record_lock_duration,
-            delivery_count_limit: layers
-                .number("share.delivery.count.limit", bounds)
-                .unwrap_or(usual.delivery_count_limit),
+            delivery_count_limit: delivery_limit.unwrap_or(usual.delivery_count_limit),
+            is_delivery_limit_set: delivery_limit.is_some() || usual.is_delivery_limit_set,
             max_record_locks: layers
                 .number("share.partition.max.record.locks", bounds)
                 .unwrap_or(usual.max_record_locks),
@@ -169,6 +171,7 @@ impl ShareGroupSettings {
             assignment_interval: reader.milliseconds(ASSIGNMENT_INTERVAL),
             record_lock_duration: reader.milliseconds("group.share.record.lock.duration.ms"),
             delivery_count_limit: reader.short("group.share.delivery.count.limit"),
+            is_delivery_limit_set: reader.given("group.share.delivery.count.limit").is_some(),
             max_record_locks: reader.size("group.share.partition.max.record.locks").unwrap_or(1),
             auto_offset_reset: ShareOffsetReset::Latest,
             read_committed: false,
@@ -257,7 +260,12 @@ mod tests {
             .iter()
             .map(|row| format!("{}={}\n", row.name, row.default_text().unwrap()));
         let all = lines.collect::<Vec<_>>().concat();
-        assert_eq!(settings("", [&all, "", ""]), ShareGroupSettings::default());
+        let expected = ShareGroupSettings {
+            is_delivery_limit_set: true,
+            ..ShareGroupSettings::default()
+        };
+        assert_eq!(settings("", [&all, "", ""]), expected);
+        assert!(!ShareGroupSettings::default().is_delivery_limit_set);
         assert_eq!(settings("", ["", "", ""]), ShareGroupSettings::default());
     }
 
@@ -269,6 +277,7 @@ mod tests {
                    share.renew.acknowledge.enable=false\nklamm.share.retry.delay.ms=250";
         let expected = ShareGroupSettings {
             delivery_count_limit: 7,
+            is_delivery_limit_set: true,
             record_lock_duration: Duration::from_secs(40),
             handover: Duration::from_secs(40),
             auto_offset_reset: ShareOffsetReset::Earliest,

@@ -141,3 +141,34 @@ fn a_returned_record_waits_longer_each_time_up_to_the_cap() {
         queue.pass(1);
     }
 }
+
+#[test]
+fn a_limit_that_is_not_set_drops_no_record_and_a_failing_one_is_slowed_and_reported() {
+    let rules = ShareRules {
+        is_limit_set: false,
+        ..RULES
+    };
+    let mut queue = Queue::new(rules, 1, 1);
+    for delivery in 1..=40 {
+        assert_eq!(queue.poll("a", 500), [(0..1, delivery)]);
+        queue.ack("a", 0..1, Release);
+        let wait_ms = i64::from(delivery - 4).clamp(0, 30) * 1_000;
+        assert_eq!(queue.share.blocked_records(), i64::from(wait_ms > 0));
+        assert_eq!(
+            queue.share.next_due(),
+            (wait_ms > 0).then(|| queue.now.plus_ms(wait_ms))
+        );
+        queue.now = queue.now.plus_ms(wait_ms);
+        queue.share.on_tick(queue.now);
+    }
+    queue.share.set_rules(ShareRules {
+        has_dead_letters: true,
+        ..rules
+    });
+    assert_eq!(queue.poll("a", 500), [(0..1, 41)]);
+    queue.ack("a", 0..1, Release);
+    assert_eq!(
+        (queue.share.take_dead_letters().len(), queue.share.blocked_records()),
+        (1, 0)
+    );
+}

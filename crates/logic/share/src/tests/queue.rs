@@ -14,6 +14,7 @@ use crate::{
 pub(super) const RULES: ShareRules = ShareRules {
     lock_ms: 30_000,
     delivery_limit: 5,
+    is_limit_set: true,
     window: 100,
     may_renew: true,
     has_dead_letters: false,

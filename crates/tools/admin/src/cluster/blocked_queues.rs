@@ -1,4 +1,4 @@
-//! Turns the brokers' findings about ordered share groups into problems for `klamm cluster describe`.
+//! Turns the brokers' findings about share groups into problems for `klamm cluster describe`.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::description::NodeDescription;
 use crate::mirrors::some_names;
 use crate::printable::printable;
 
-/// One problem for each group with a window that failing records have filled.
+/// One problem for each group with a window that failing records hold up.
 pub(super) fn blocked_queues(nodes: &[NodeDescription]) -> Vec<Care> {
     let mut by_group: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     let findings = nodes.iter().flat_map(|node| &node.findings);
@@ -20,7 +20,7 @@ pub(super) fn blocked_queues(nodes: &[NodeDescription]) -> Vec<Care> {
     let problems = by_group.into_iter().map(|(group, partitions)| Care {
         kind: CareKind::QueueBlocked,
         problem: format!(
-            "failing records have filled the window of group {} in {}, which slows or stops all keys there",
+            "failing records hold up the window of group {} in {}, which slows or stops the other records there",
             printable(group),
             some_names(&partitions)
         ),

@@ -85,7 +85,7 @@ pub enum CareKind {
     ReplicaStuck,
     /// A replica must leave its broker, and has no place to go.
     DrainStuck,
-    /// Failing records have filled the window of an ordered share group.
+    /// Failing records hold up the window of a share group.
     QueueBlocked,
     /// Partitions of a mirror no longer follow their source.
     MirrorFailed,

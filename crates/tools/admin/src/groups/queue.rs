@@ -164,9 +164,10 @@ impl QueuePartition {
             ));
         }
         let limit = settings.delivery_limit.filter(|_| settings.retries_without_limit());
-        if let Some(failing) = limit.and_then(|limit| self.unfinished().find(|range| range.delivery_count > limit)) {
+        if let Some(failing) = limit.and_then(|limit| self.unfinished().find(|range| range.delivery_count >= limit)) {
+            let held_up = if self.order.is_some() { "its key" } else { "the window" };
             problems.push(format!(
-                "{name} is at delivery {} of offset {}: without a dead-letter topic, it holds up its key until a \
+                "{name} is at delivery {} of offset {}: without a dead-letter topic, it holds up {held_up} until a \
                  member accepts or rejects it",
                 failing.delivery_count, failing.first_offset
             ));

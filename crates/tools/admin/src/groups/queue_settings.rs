@@ -12,6 +12,7 @@ use crate::error_advice::is_refused_with;
 
 /// The group's key for its dead-letter topic.
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+const DELIVERY_LIMIT: &str = "share.delivery.count.limit";
 /// The topic's key that allows dead letters.
 const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
 /// The brokers' key for the start of a dead-letter topic's name.
@@ -25,6 +26,9 @@ pub struct QueueSettings {
     pub lock_ms: Option<u64>,
     /// How often a record is delivered at most.
     pub delivery_limit: Option<i16>,
+    /// Whether neither the group nor the broker sets that limit.
+    #[serde(skip)]
+    pub has_default_limit: bool,
     /// The greatest number of offsets in a partition's window.
     pub window: Option<i64>,
     /// How long a released record waits for its next delivery.
@@ -41,7 +45,10 @@ impl QueueSettings {
         let entries = entries_of(brokers, ResourceType::Group, group).await?;
         Ok(Self {
             lock_ms: value(&entries, "share.record.lock.duration.ms"),
-            delivery_limit: value(&entries, "share.delivery.count.limit"),
+            delivery_limit: value(&entries, DELIVERY_LIMIT),
+            has_default_limit: entries
+                .iter()
+                .any(|it| it.key == DELIVERY_LIMIT && it.source == "DEFAULT_CONFIG"),
             window: value(&entries, "share.partition.max.record.locks"),
             retry_delay_ms: value(&entries, "klamm.share.retry.delay.ms"),
             dead_letter_topic: value(&entries, DEAD_LETTER_TOPIC).filter(|name: &String| !name.is_empty()),
@@ -51,7 +58,10 @@ impl QueueSettings {
 
     /// Whether a record returns for ever, until a member accepts or rejects it.
     pub fn retries_without_limit(&self) -> bool {
-        self.ordered == Some(true) && self.dead_letter_topic.is_none()
+        // Apache Kafka has no setting for the order, and always applies the limit.
+        self.ordered
+            .is_some_and(|is_ordered| is_ordered || self.has_default_limit)
+            && self.dead_letter_topic.is_none()
     }
 
     /// Says why the dead-letter topic takes no letters. `None` if it does, or if the user may not see the settings.

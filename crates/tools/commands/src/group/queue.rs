@@ -33,7 +33,13 @@ fn settings_line(settings: &QueueSettings) -> Option<String> {
     let parts = [
         Some(format!("lock {}", age(settings.lock_ms?))),
         (settings.ordered == Some(true)).then(|| "ordered by key".to_owned()),
-        settings.delivery_limit.map(|limit| format!("delivery limit {limit}")),
+        settings.delivery_limit.map(|limit| {
+            if settings.retries_without_limit() {
+                "no delivery limit".to_owned()
+            } else {
+                format!("delivery limit {limit}")
+            }
+        }),
         settings.window.map(|window| format!("window {window}")),
         (settings.retry_delay_ms.filter(|ms| *ms > 0)).map(|ms| format!("retry delay {}", age(ms))),
         Some(letters.map_or("no dead-letter topic".to_owned(), |topic| {

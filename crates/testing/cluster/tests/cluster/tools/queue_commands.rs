@@ -278,6 +278,21 @@ fn a_failing_record_that_fills_the_window_needs_care() {
     assert_eq!(cluster.describe().unwrap()["needsCare"], json!([]));
 }
 
+#[test]
+fn a_job_outlasts_the_default_delivery_limit_and_needs_care() {
+    let cluster = queue("-c share.auto.offset.reset=earliest");
+    run(&cluster, "produce jobs -p 1 job");
+    run(&cluster, &format!("{TAKE} --acknowledge release -n 5"));
+    assert_eq!(cluster.describe().unwrap()["needsCare"][0]["kind"], "queueBlocked");
+    let described = run(&cluster, "group describe workers");
+    assert!(
+        described.contains("no delivery limit") && described.contains("delivery 5 of offset 0"),
+        "{described}"
+    );
+    assert_eq!(run(&cluster, &format!("{TAKE} -n 1")), "job\n");
+    assert_eq!(cluster.describe().unwrap()["needsCare"], json!([]));
+}
+
 const LATE_RETRIES: &str = "-c klamm.share.retry.delay.ms=300000";
 
 /// In a queue with [`LATE_RETRIES`], lets the record `a` fail once, and finishes the later `b`.

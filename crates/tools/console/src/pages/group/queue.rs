@@ -146,7 +146,13 @@ pub(super) fn settings(visit: &Visit, answer: &GroupAnswer) -> Markup {
     let facts = [
         ("Order", (settings.ordered == Some(true)).then(|| "by key".to_owned())),
         ("Lock", settings.lock_ms.map(duration)),
-        ("Delivery limit", settings.delivery_limit.map(format::exact)),
+        (
+            "Delivery limit",
+            settings
+                .delivery_limit
+                .filter(|_| !settings.retries_without_limit())
+                .map(format::exact),
+        ),
         (
             "Window",
             settings.window.map(|records| format::plural(records, "record")),
@@ -182,7 +188,8 @@ fn dead_letters(visit: &Visit, group: &str, settings: &QueueSettings) -> Markup 
             } @else if settings.retries_without_limit() {
                 p {
                     "The group has no dead-letter topic. So it drops rejected records, and a failing record holds up "
-                    "its key without a limit. The setting is " code { (admin::groups::DEAD_LETTER_TOPIC) } "."
+                    (if settings.ordered == Some(true) { "its key" } else { "its partition" })
+                    " without a limit. The setting is " code { (admin::groups::DEAD_LETTER_TOPIC) } "."
                 }
             } @else {
                 p {
