@@ -58,6 +58,7 @@ fn load_commits(bencher: Bencher<'_, '_>, commits: usize) {
                 expire_timestamp: None,
                 topic_id: None,
                 mirror: None,
+                first_count: None,
             };
             let key = RecordKey::encode_offset_commit(&group, &topic, partition);
             (key, value.encode())

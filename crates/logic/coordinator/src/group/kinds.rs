@@ -83,6 +83,23 @@ impl Group {
         }
     }
 
+    /// The topics that the consumers of a classic or consumer group are known to subscribe to.
+    pub(crate) fn subscribed_topics(&self) -> Vec<TopicName> {
+        match self {
+            Self::Classic(group) => group
+                .subscribed_topics
+                .iter()
+                .flatten()
+                .map(|it| TopicName::new(it))
+                .collect(),
+            Self::Consumer(group) => {
+                let matched = group.patterns.values().flat_map(|pattern| &pattern.topics);
+                group.subscriptions.topics.keys().chain(matched).cloned().collect()
+            }
+            Self::Share(_) | Self::Streams(_) => Vec::new(),
+        }
+    }
+
     /// The tombstones that remove the group with all its records, except for its offsets.
     pub(crate) fn tombstones(&self) -> Vec<CoordinatorRecord> {
         match self {

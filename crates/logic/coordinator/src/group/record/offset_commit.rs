@@ -7,6 +7,8 @@ use crate::encoding::{Reader, RecordError, Writer};
 
 /// The tag of [`MirrorMark`]. It is far above Kafka's, and readers skip tags that they don't know.
 const MIRROR_TAG: u32 = 10_000;
+/// The tag of [`CommittedOffset::first_count`].
+const FIRST_COUNT_TAG: u32 = 10_001;
 
 /// How an offset came about in a mirrored topic. The time identifies the start of the mirroring.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,6 +58,8 @@ pub struct CommittedOffset {
     pub topic_id: Option<TopicId>,
     /// Set if the topic was mirrored at the commit (v4 only).
     pub mirror: Option<MirrorMark>,
+    /// The topic's partition count when the group began to read it (v4 only). Releases before 0.6 skip it.
+    pub first_count: Option<i32>,
 }
 
 impl CommittedOffset {
@@ -78,7 +82,7 @@ impl CommittedOffset {
         } else {
             None
         };
-        let (mut topic_id, mut mirror) = (None, None);
+        let (mut topic_id, mut mirror, mut first_count) = (None, None, None);
         reader.tags(|tag, field| {
             if tag == 0 {
                 topic_id = field
@@ -88,6 +92,8 @@ impl CommittedOffset {
                     .filter(|&id| id != TopicId::ZERO);
             } else if tag == MIRROR_TAG {
                 mirror = MirrorMark::decode(field);
+            } else if tag == FIRST_COUNT_TAG {
+                first_count = field.i32().ok();
             }
         })?;
         let expire_timestamp = expire_timestamp.map(TimestampMs);
@@ -99,6 +105,7 @@ impl CommittedOffset {
             expire_timestamp,
             topic_id,
             mirror,
+            first_count,
         })
     }
 
@@ -119,10 +126,13 @@ impl CommittedOffset {
                     .i32(self.leader_epoch.0)
                     .string(&self.metadata)
                     .i64(self.commit_timestamp.0);
-                match self.mirror {
-                    Some(mark) => fields.tags(&[id, (MIRROR_TAG, mark.encode())]).finish(),
-                    None => fields.tags(&[id]).finish(),
-                }
+                let mirror = self.mirror.map(|mark| (MIRROR_TAG, mark.encode()));
+                let count = self
+                    .first_count
+                    .map(|count| (FIRST_COUNT_TAG, Writer::structure().i32(count).finish()));
+                fields
+                    .tags(&Vec::from_iter([Some(id), mirror, count].into_iter().flatten()))
+                    .finish()
             }
             (None, None) => Writer::new(3)
                 .i64(self.offset.0)

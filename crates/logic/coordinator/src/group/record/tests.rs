@@ -38,6 +38,7 @@ fn commit() -> CommittedOffset {
         expire_timestamp: None,
         topic_id: None,
         mirror: None,
+        first_count: None,
     }
 }
 
@@ -192,6 +193,7 @@ proptest! {
             expire_timestamp: expires.map(TimestampMs),
             topic_id: None,
             mirror: None,
+            first_count: None,
         };
         prop_assert_eq!(CommittedOffset::decode(&commit.encode()), Ok(commit));
     }

@@ -30,7 +30,7 @@ use crate::group::saved_offsets::SavedOffsets;
 use crate::group::share::UsedEpochs;
 use crate::group::streams::StreamsMemory;
 use crate::group::timers::MemberTimers;
-use crate::{GroupConfig, GroupEffects, WallShift};
+use crate::{GroupConfig, GroupEffects, TopicView, WallShift};
 
 /// The committed offsets of a group.
 pub(crate) type GroupOffsets = BTreeMap<TopicName, BTreeMap<PartitionIndex, CommittedOffset>>;
@@ -47,6 +47,8 @@ pub struct GroupShard {
     pub(super) offsets: HashMap<GroupId, GroupOffsets>,
     pub(super) pending_offsets: PendingOffsets,
     pub(super) saved: SavedOffsets,
+    /// The topics as each group has first seen them, until an offset stores their partition count.
+    pub(super) first_views: BTreeMap<GroupId, BTreeMap<TopicName, TopicView>>,
     pub(super) commit_connections: CommitConnections,
     /// Offset of the last record replayed.
     pub(super) last_offset: Option<Offset>,
@@ -90,6 +92,7 @@ impl GroupShard {
             offsets: HashMap::new(),
             pending_offsets: PendingOffsets::default(),
             saved: SavedOffsets::default(),
+            first_views: BTreeMap::new(),
             commit_connections: CommitConnections::default(),
             last_offset: None,
             active: false,

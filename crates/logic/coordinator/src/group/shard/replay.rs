@@ -86,6 +86,9 @@ impl GroupShard {
     }
 
     pub(super) fn set_offset(&mut self, group_id: GroupId, (topic, partition): ReadPartition, offset: CommittedOffset) {
+        if offset.first_count.is_some() {
+            self.forget_first_view(&group_id, &topic);
+        }
         let (topics, new) = (self.offsets.entry(group_id.clone()).or_default(), offset.offset);
         let old = topics.entry(topic.clone()).or_default().insert(partition, offset);
         let distance = old.map(|old| new.0.saturating_sub(old.offset.0));
@@ -103,6 +106,7 @@ impl GroupShard {
             activity.moved.remove(key);
         }
         let (topic, partition) = key;
+        self.forget_first_view(group_id, topic);
         if let Some(topics) = self.offsets.get_mut(group_id) {
             if let Some(partitions) = topics.get_mut(topic) {
                 partitions.remove(partition);

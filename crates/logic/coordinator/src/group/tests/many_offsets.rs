@@ -16,6 +16,7 @@ fn commit(group: usize, partition: i32, at: TimestampMs) -> CoordinatorRecord {
         expire_timestamp: None,
         topic_id: None,
         mirror: None,
+        first_count: None,
     };
     CoordinatorRecord::put(key, value.encode())
 }

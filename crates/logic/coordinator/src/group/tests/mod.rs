@@ -1,6 +1,7 @@
 //! Tests of the group coordinator. They call `GroupShard` in the same way as the broker does.
 
 mod activity;
+mod added_partitions;
 mod cluster;
 mod consumer_groups;
 mod full_groups;

@@ -71,7 +71,7 @@ impl Logged {
         self.append(producer, effects.records);
     }
 
-    fn fetch(&self, stability: Stability) -> (i64, ErrorCode) {
+    fn fetch(&mut self, stability: Stability) -> (i64, ErrorCode) {
         let request = OffsetFetchRequest {
             group_id: "g".into(),
             topics: Some(topics()),
@@ -172,8 +172,9 @@ proptest! {
             let mut since_tombstone = (0..end).rev().take_while(|at| live.offset_at(*at) != Some(-1));
             let is_pending = since_tombstone.any(|at| live.counts(at).is_none());
             let stable = if is_pending { (-1, ErrorCode::UnstableOffsetCommit) } else { (expected, ErrorCode::None) };
-            for each in [&live, &Logged::load(live.log.clone()), &Logged::load(live.compacted())] {
-                prop_assert!(each.shard.same_durable_state(&live.shard));
+            let (mut whole, mut compacted) = (Logged::load(live.log.clone()), Logged::load(live.compacted()));
+            prop_assert!(whole.shard.same_durable_state(&live.shard) && compacted.shard.same_durable_state(&live.shard));
+            for each in [&mut live, &mut whole, &mut compacted] {
                 prop_assert_eq!(each.fetch(Stability::NotRequired), (expected, ErrorCode::None));
                 prop_assert_eq!(each.fetch(Stability::Required), stable);
                 prop_assert_eq!(each.shard.entry_count(), usize::from(is_pending || expected >= 0));
@@ -190,7 +191,7 @@ fn commit_with_id(live: &mut Logged, producer: Option<ProducerId>, offset: i64, 
     live.append(producer, records);
 }
 
-fn fetch_in(live: &Logged, cluster: &TestCluster) -> Vec<i64> {
+fn fetch_in(live: &mut Logged, cluster: &TestCluster) -> Vec<i64> {
     let request = OffsetFetchRequest {
         group_id: "g".into(),
         topics: None,
@@ -220,7 +221,7 @@ fn a_topic_that_was_created_again_while_no_coordinator_ran_inherits_no_offset() 
         commit_with_id(&mut first, producer, 5, &before);
         let mut next = Logged::load(first.log.clone());
         assert_eq!(next.shard.missing_topics(&before), []);
-        assert_eq!(fetch_in(&next, &after), [0; 0]);
+        assert_eq!(fetch_in(&mut next, &after), [0; 0]);
         next.append(None, next.shard.on_topics_deleted(&next.shard.missing_topics(&after)));
         next.push(Entry::Marker(PRODUCER, true));
         assert_eq!(next.shard.entry_count(), 0);
@@ -238,7 +239,7 @@ fn the_removal_of_a_deleted_topics_offsets_spares_those_of_its_successor() {
         let deleted = [CommittedTopic::Id(id), CommittedTopic::Name(TopicName::new("t"))];
         live.append(None, live.shard.on_topics_deleted(&deleted));
         live.push(Entry::Marker(PRODUCER, true));
-        assert_eq!(fetch_in(&live, &after), [2]);
+        assert_eq!(fetch_in(&mut live, &after), [2]);
 
         let mut late = request(6);
         late.offsets[0].topic_id = Some(id);

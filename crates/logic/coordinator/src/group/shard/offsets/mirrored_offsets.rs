@@ -336,6 +336,7 @@ impl GroupShard {
                 expire_timestamp: None,
                 topic_id: Some(topic.id),
                 mirror: Some(MirrorMark::Copied(topic.start)),
+                first_count: None,
             };
             batch.push(key, &copied);
         }

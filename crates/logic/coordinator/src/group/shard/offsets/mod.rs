@@ -1,5 +1,6 @@
 //! The operations that commit, fetch, delete and expire the offsets of groups. They include commits in transactions.
 
+mod added_partitions;
 mod complete_transaction;
 mod deleted_topics;
 mod mirrored_offsets;

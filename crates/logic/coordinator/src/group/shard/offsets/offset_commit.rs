@@ -2,6 +2,8 @@
 //! only commit while the group is empty. Members of a consumer or streams group may commit with an older member epoch,
 //! for partitions that they have held since that epoch (KIP-1251). A share group has no committed offsets.
 
+use std::collections::BTreeMap;
+
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicName};
 
 use super::deleted_topics::is_of_deleted_topic;
@@ -143,6 +145,7 @@ impl GroupShard {
         let expire_timestamp =
             (request.retention_time_ms != -1).then(|| self.wall.stored(now).plus_ms(request.retention_time_ms));
         let mut partitions = Vec::with_capacity(request.offsets.len());
+        let mut first_counts = BTreeMap::new();
         for OffsetToCommit {
             topic,
             topic_id,
@@ -163,6 +166,14 @@ impl GroupShard {
             };
             if error.is_none() {
                 let mirrored = cluster.mirrored_topic(&topic);
+                let old = self.offsets_in(&request.group_id, &topic, partition).next();
+                let own_count = old
+                    .filter(|old| old.topic_id == topic_id)
+                    .and_then(|old| old.first_count);
+                let first_count = own_count.or_else(|| {
+                    let of_topic = || self.first_count(&request.group_id, &topic, cluster);
+                    *first_counts.entry(topic.clone()).or_insert_with(of_topic)
+                });
                 let committed = CommittedOffset {
                     offset,
                     leader_epoch: if leader_epoch.0 < 0 {
@@ -175,6 +186,7 @@ impl GroupShard {
                     expire_timestamp,
                     topic_id: topic_id.or(mirrored.map(|topic| topic.id)),
                     mirror: mirrored.map(|topic| MirrorMark::Committed(topic.start)),
+                    first_count,
                 };
                 let key = RecordKey::encode_offset_commit(&request.group_id, &topic, partition);
                 effects.records.push(CoordinatorRecord::put(key, committed.encode()));

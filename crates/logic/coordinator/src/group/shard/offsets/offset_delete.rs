@@ -1,5 +1,7 @@
 //! OffsetDelete (KIP-496): removes committed offsets of topics that the group isn't subscribed to.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use types::ErrorCode;
 
 use crate::group::kinds::Group;
@@ -60,6 +62,7 @@ impl GroupShard {
         let held = self.offsets.get(request.group_id.as_str());
         let mut effects = GroupEffects::default();
         let mut partitions = Vec::new();
+        let mut deleted: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for each in request.topics {
             let subscribed = group.is_some_and(|group| group.needs_offsets_of(&each.topic));
             let error = if subscribed {
@@ -68,6 +71,12 @@ impl GroupShard {
                 ErrorCode::None
             };
             let committed = held.and_then(|topics| topics.get(&each.topic));
+            if !subscribed {
+                deleted
+                    .entry(each.topic.clone())
+                    .or_default()
+                    .extend(each.partitions.iter().copied());
+            }
             for partition in each.partitions {
                 let exists = committed.is_some_and(|committed| committed.contains_key(&partition))
                     || self.pending_offsets.contains(&request.group_id, &each.topic, partition);
@@ -81,6 +90,11 @@ impl GroupShard {
                     error,
                 });
             }
+        }
+        for (topic, deleted) in &deleted {
+            effects
+                .records
+                .extend(self.counts_after_deletion(&request.group_id, topic, deleted));
         }
         effects.reply_committed(
             token,

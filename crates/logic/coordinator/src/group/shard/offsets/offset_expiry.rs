@@ -46,6 +46,9 @@ impl GroupShard {
         records: &mut Vec<CoordinatorRecord>,
     ) {
         let from = self.expiry_from.take();
+        if from.is_none() {
+            self.forget_former_readers(cluster);
+        }
         let released = match from {
             Some(_) => Vec::new(),
             None => self.release_copies(now, cluster),

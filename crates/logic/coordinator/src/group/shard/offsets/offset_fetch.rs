@@ -1,6 +1,8 @@
 //! OffsetFetch: a group's committed offsets. The response waits until the high watermark has passed the records of
 //! those offsets.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 
 use super::deleted_topics::is_of_deleted_topic;
@@ -85,9 +87,10 @@ impl CoordinatorResponse for OffsetFetchResponse {
 
 impl GroupShard {
     /// Reads committed offsets. A requested partition without an offset is answered with -1. The offset of a deleted
-    /// topic counts as absent, even before its tombstone is written.
+    /// topic counts as absent, even before its tombstone is written. A partition that was added to a topic of the
+    /// group's members has offset 0.
     pub fn offset_fetch(
-        &self,
+        &mut self,
         token: ReplyToken,
         request: OffsetFetchRequest,
         cluster: &dyn ClusterView,
@@ -101,10 +104,16 @@ impl GroupShard {
             };
             return GroupEffects::read(token, response);
         }
+        let asked = BTreeSet::from_iter(request.topics.iter().flatten().map(|asked| asked.topic.clone()));
+        let first_counts = asked.into_iter().filter_map(|topic| {
+            let count = self.note_reader(&request.group_id, &topic, cluster)?;
+            Some((topic, count))
+        });
+        let first_counts = BTreeMap::from_iter(first_counts);
         let held = self.offsets.get(request.group_id.as_str());
         let is_current =
             |topic: &TopicName, committed: &CommittedOffset| !is_of_deleted_topic(topic, committed.topic_id, cluster);
-        let read = |topic: &TopicName, partition, committed| {
+        let read = |topic: &TopicName, partition: PartitionIndex, committed: Option<&CommittedOffset>| {
             if bugs::is_planted(bugs::Bug::PendingOffsetsShown) {
                 let pending = self.pending_offsets.latest(&request.group_id, topic, partition);
                 return fetched(topic, partition, pending.or(committed));
@@ -114,6 +123,13 @@ impl GroupShard {
             {
                 return FetchedOffset {
                     error: ErrorCode::UnstableOffsetCommit,
+                    ..fetched(topic, partition, None)
+                };
+            }
+            // This coordinator's metadata may still lack the partition.
+            if committed.is_none() && first_counts.get(topic).is_some_and(|count| partition.0 >= *count) {
+                return FetchedOffset {
+                    offset: Offset::ZERO,
                     ..fetched(topic, partition, None)
                 };
             }

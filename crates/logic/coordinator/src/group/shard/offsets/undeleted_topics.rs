@@ -64,6 +64,7 @@ impl GroupShard {
                     expire_timestamp: None,
                     topic_id: Some(successor.id),
                     mirror: None,
+                    first_count: None,
                 };
                 records.push(CoordinatorRecord::put(key, committed.encode()));
             }
