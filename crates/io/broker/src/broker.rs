@@ -110,6 +110,22 @@ impl Broker {
         tokio::spawn(Arc::clone(&controllers).compare_images());
         tokio::spawn(metrics.memory.clone().watch(Arc::clone(&shared)));
         transaction_calls.start();
+        if !config.groups.is_offsets_retention_set {
+            let (groups, leaders) = (Arc::downgrade(&groups), Arc::downgrade(&share_leaders));
+            let (memory, pause) = (
+                Arc::clone(shared.client_memory()),
+                config.groups.offsets_retention_check_interval,
+            );
+            tokio::spawn(async move {
+                loop {
+                    tokio::time::sleep(pause).await;
+                    let Some((groups, leaders)) = groups.upgrade().zip(leaders.upgrade()) else {
+                        return;
+                    };
+                    groups.release_offsets(&memory, |id| leaders.log_start(id)).await;
+                }
+            });
+        }
         let delays = identity.delays().clone();
         tokio::spawn(StallWatch::new(Arc::clone(&replicas), Arc::clone(network), delays, config).run());
         tokio::spawn(report_log_starts(Arc::clone(&replicas), Arc::clone(&controllers)));

@@ -79,6 +79,8 @@ impl Level {
     pub const RETRIES: Self = Self(6);
     /// From this level on, an unset `min.insync.replicas` isn't stored, and depends on the partition's replicas.
     pub const COPIES: Self = Self(6);
+    /// From this level on, group coordinators ask leaders for log start offsets.
+    pub const LOG_STARTS: Self = Self(6);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

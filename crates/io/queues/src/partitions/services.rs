@@ -9,11 +9,11 @@ use config::{ServerConfig, ShareOffsetReset};
 use logging::RepeatedWarnings;
 use parking_lot::Mutex;
 use partition::IsolationLevel;
-use replicas::{LogReader, Partition, ReplicaManager};
+use replicas::{KafkaError, ListOffsetsTarget, LogReader, Partition, ReplicaManager, SearchLimit};
 use share::ShareRules;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
-use types::{EpochEnd, ErrorCode, LeaderEpoch, TimestampMs, TopicIdPartition};
+use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicIdPartition};
 
 use super::read_ahead::BrokerBytes;
 use crate::dead_letters::DeadLetters;
@@ -102,6 +102,20 @@ impl Services {
             epoch: LeaderEpoch(0),
             end_offset,
         }))
+    }
+
+    /// The earliest offset of a partition that this broker leads, also if only the bucket has it.
+    pub(super) async fn log_start(&self, id: TopicIdPartition) -> Result<Offset, ErrorCode> {
+        let (replica, isolation) = (self.replica(id)?, IsolationLevel::ReadUncommitted);
+        let limit = SearchLimit {
+            since: Instant::now(),
+            timeout: None,
+        };
+        let listed = self
+            .reader
+            .list_offset(&replica, ListOffsetsTarget::Earliest, isolation, None, limit);
+        let listed = listed.await.map_err(|error| error.code())?;
+        listed.map(|(_, offset, _)| offset).ok_or(ErrorCode::OffsetNotAvailable)
     }
 
     /// This broker's replica of the partition.

@@ -200,6 +200,11 @@ impl SharePartitions {
         self.services.end_of_epoch(id, epoch)
     }
 
+    /// The earliest offset of a partition that this broker leads.
+    pub(crate) async fn log_start(&self, id: TopicIdPartition) -> Result<Offset, ErrorCode> {
+        self.services.log_start(id).await
+    }
+
     /// Starts loading a share-partition without a fetch, if this broker leads the partition.
     pub(crate) fn load(&self, group: &Arc<str>, id: TopicIdPartition) {
         if let Ok(replica) = self.services.replica(id) {

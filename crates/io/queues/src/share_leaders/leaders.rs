@@ -12,7 +12,7 @@ use rpc::proto::share_call::Call;
 use rpc::proto::{NoArguments, ShareCall};
 use share::{OrderDescription, RangeDescription, RecordState};
 use tokio::time::timeout;
-use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicName};
+use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicIdPartition, TopicName};
 use wire::{Blocker, InFlightRange, InFlightState, ShareWindow, WindowOrder};
 
 use super::waiting_letters::remind_leaders;
@@ -117,6 +117,26 @@ impl ShareLeaders {
             }
             Ok(Some(state))
         })
+    }
+
+    /// Asks a partition's leader once for its earliest offset.
+    pub fn log_start(&self, id: TopicIdPartition) -> BoxFuture<'_, Option<Offset>> {
+        let asked = async move {
+            let (calls, key) = (&self.state.calls, SharePartitionKey::new("", id));
+            let topic = self.topic_of(&key)?;
+            let leader = calls.leadership(topic.as_str(), id.partition)?;
+            if calls.is_local(leader) {
+                return self.partitions.log_start(id).await.ok();
+            }
+            if self.state.shared.image.load().level() < Level::LOG_STARTS {
+                return None;
+            }
+            let reply = calls
+                .call(leader, call_about(&key, Call::LogStart(NoArguments {})))
+                .await;
+            Some(Offset(reply.ok()?.log_start_offset))
+        };
+        Box::pin(async move { timeout(LEADER_WAIT, asked).await.ok()? })
     }
 
     /// The `log_epoch` of a state that is reset to `offset`. `None` if no leader has the records below it.

@@ -41,6 +41,10 @@ impl ShareLeaders {
                 (reply.epoch, reply.end_offset) = (end.epoch.0, end.end_offset.0);
                 return Ok(reply);
             }
+            Call::LogStart(_) => {
+                reply.log_start_offset = self.partitions.log_start(key.partition).await?.0;
+                return Ok(reply);
+            }
             Call::Forget(_) => {
                 self.forget_here(&key, call.current_state_epoch);
                 return Ok(reply);

@@ -135,7 +135,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "offsets.retention.check.interval.ms": Long = "600000", AtLeast(1); ReadOnly Acts;
         "How often expired offsets are removed.";
     "offsets.retention.minutes": Int = "10080", AtLeast(1); ReadOnly Acts;
-        "How long the offsets of a group without members are kept.";
+        "How long the offsets of a group without members are kept. Unless set, they also stay while their records do.";
     "offsets.topic.compression.codec": Int = "0", Any; ReadOnly Accepts;
         "The codec number of batches in __consumer_offsets.";
     "offsets.topic.num.partitions": Int = "50", AtLeast(1); ReadOnly Acts;

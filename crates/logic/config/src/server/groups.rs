@@ -21,6 +21,8 @@ pub struct GroupConfig {
     pub offsets_commit_timeout: Duration,
     /// The offsets of an empty group are kept this long.
     pub offsets_retention: Duration,
+    /// Whether the operator has set that time. Otherwise an offset also stays while its log has it.
+    pub is_offsets_retention_set: bool,
     /// How often expired offsets are removed.
     pub offsets_retention_check_interval: Duration,
     /// The maximum size of the metadata string of a committed offset.
@@ -59,6 +61,7 @@ impl GroupConfig {
             offsets_topic_segment_bytes: reader.size("offsets.topic.segment.bytes").unwrap_or(u32::MAX),
             offsets_commit_timeout: reader.milliseconds("offsets.commit.timeout.ms"),
             offsets_retention: seconds(reader.long("offsets.retention.minutes").saturating_mul(60)),
+            is_offsets_retention_set: reader.given("offsets.retention.minutes").is_some(),
             offsets_retention_check_interval: reader.milliseconds("offsets.retention.check.interval.ms"),
             offset_metadata_max_bytes: reader.size("offset.metadata.max.bytes").unwrap_or_default(),
             initial_rebalance_delay: reader.milliseconds("group.initial.rebalance.delay.ms"),

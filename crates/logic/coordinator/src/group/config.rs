@@ -16,6 +16,8 @@ pub struct GroupConfig {
     pub max_size: i32,
     /// `offsets.retention.minutes`, in milliseconds (KIP-211).
     pub offsets_retention_ms: i64,
+    /// Whether an offset outlasts that period while its log has it. It does unless the operator has set the period.
+    pub keeps_readable_offsets: bool,
     /// `offsets.retention.check.interval.ms`
     pub offsets_retention_check_interval_ms: i64,
     /// `offset.metadata.max.bytes`. Counted in UTF-16 units, as in Kafka.
@@ -52,6 +54,7 @@ impl Default for GroupConfig {
             initial_rebalance_delay_ms: 3_000,
             max_size: i32::MAX,
             offsets_retention_ms: 10_080 * 60_000,
+            keeps_readable_offsets: false,
             offsets_retention_check_interval_ms: 600_000,
             offset_metadata_max_bytes: 4_096,
             offset_commit_timeout_ms: 5_000,

@@ -6,6 +6,8 @@
 //! - its declaration and exports in that folder's `mod.rs` and in `shard/mod.rs`, and a row in this table;
 //! - the API's handler in the broker. The broker's code that runs the coordinators needs no change.
 
+use std::sync::Arc;
+
 use types::{ErrorCode, TimestampMs, TopicId};
 
 use super::record::SaveCause;
@@ -125,6 +127,14 @@ operations! {
     /// Lowers the offsets beyond the ends of mirrored partitions.
     LowerOffsets(request: LowerOffsetsRequest) -> LowerOffsetsResponse {
         shard.lower_offsets(token, &request, cluster)
+    }
+    /// The offsets that stay because their logs may still have them.
+    KeptOffsets(_request: ()) -> KeptOffsetsResponse {
+        shard.kept_offsets(now, token, cluster)
+    }
+    /// Lets some of those offsets expire.
+    ReleaseOffsets(release: Arc<OffsetRelease>) -> ReleaseOffsetsResponse {
+        shard.release_offsets(now, token, release)
     }
     /// DescribeGroups for one group.
     DescribeGroup(request: DescribeGroupRequest) -> DescribeGroupResponse {

@@ -101,7 +101,7 @@ impl CoordinatorKind for GroupKind {
 /// applied it.
 #[derive(Debug)]
 pub struct GroupCoordinator {
-    runtime: CoordinatorRuntime<GroupKind>,
+    pub(super) runtime: CoordinatorRuntime<GroupKind>,
     file_undo_keep_ms: Option<i64>,
     share_deletions: watch::Sender<BTreeSet<String>>,
 }
@@ -329,6 +329,7 @@ fn group_config(server: &ServerConfig) -> GroupConfig {
         initial_rebalance_delay_ms: milliseconds(config.initial_rebalance_delay),
         max_size: i32::try_from(config.max_size).unwrap_or(i32::MAX),
         offsets_retention_ms: i64::try_from(config.offsets_retention.as_millis()).unwrap_or(i64::MAX),
+        keeps_readable_offsets: !config.is_offsets_retention_set,
         offsets_retention_check_interval_ms: i64::try_from(config.offsets_retention_check_interval.as_millis())
             .unwrap_or(i64::MAX),
         offset_metadata_max_bytes: i32::try_from(config.offset_metadata_max_bytes).unwrap_or(i32::MAX),

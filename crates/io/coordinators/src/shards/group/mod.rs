@@ -2,6 +2,7 @@
 
 mod cluster_view;
 mod group_coordinator;
+mod offset_release;
 mod streams_config;
 #[cfg(test)]
 mod tests;

@@ -17,6 +17,7 @@
 //!   STR-1 to STR-5 in `group/streams`.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 
 use types::{Offset, PartitionIndex, TimestampMs, TopicName};
 
@@ -30,7 +31,7 @@ use crate::group::saved_offsets::SavedOffsets;
 use crate::group::share::UsedEpochs;
 use crate::group::streams::StreamsMemory;
 use crate::group::timers::MemberTimers;
-use crate::{GroupConfig, GroupEffects, TopicView, WallShift};
+use crate::{GroupConfig, GroupEffects, OffsetRelease, TopicView, WallShift};
 
 /// The committed offsets of a group.
 pub(crate) type GroupOffsets = BTreeMap<TopicName, BTreeMap<PartitionIndex, CommittedOffset>>;
@@ -79,6 +80,7 @@ pub struct GroupShard {
     pub(super) expiry_at: Option<TimestampMs>,
     /// The group with which that check continues, if the last one has reached its limit of tombstones.
     pub(super) expiry_from: Option<GroupId>,
+    pub(super) release: Arc<OffsetRelease>,
 }
 
 impl GroupShard {
@@ -111,6 +113,7 @@ impl GroupShard {
             armed: BTreeMap::new(),
             expiry_at: None,
             expiry_from: None,
+            release: Arc::default(),
         }
     }
 

@@ -40,10 +40,11 @@ pub use invariants::BrokenInvariant;
 pub use list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 pub use offsets::{
     CommittedTopic, ComparedLog, CompleteTransactionResponse, CopyOffsetsResponse, CopyOutcome, FetchedOffset,
-    HeldOffset, HeldOffsetsResponse, LowerOffsetsRequest, LowerOffsetsResponse, OffsetCommitRequest,
-    OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse,
-    OffsetToCommit, OffsetToCopy, PartitionResult, REDRIVE_GROUP_PREFIX, SaveStartsRequest, SaveStartsResponse,
-    SavedGroupsResponse, SavedOffsetsResponse, Stability, StartToSave, TopicPartitions, TxnOffsetCommitResponse,
+    HeldOffset, HeldOffsetsResponse, KeptOffsets, KeptOffsetsResponse, LowerOffsetsRequest, LowerOffsetsResponse,
+    OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest,
+    OffsetFetchResponse, OffsetRelease, OffsetToCommit, OffsetToCopy, PartitionResult, REDRIVE_GROUP_PREFIX,
+    ReleaseOffsetsResponse, SaveStartsRequest, SaveStartsResponse, SavedGroupsResponse, SavedOffsetsResponse,
+    Stability, StartToSave, TopicPartitions, TxnOffsetCommitResponse,
 };
 pub use share::{
     AlterShareOffsetsRequest, AlterShareOffsetsResponse, DeleteShareOffsetsRequest, DeleteShareOffsetsResponse,

@@ -262,6 +262,56 @@ fn offsets_of_a_simple_group_expire_by_their_commit_or_by_their_own_time() {
 }
 
 #[test]
+fn an_unused_offset_stays_until_its_log_has_passed_it_or_the_broker_gives_it_up() {
+    let mut shell = Shell::new(GroupConfig {
+        keeps_readable_offsets: true,
+        ..GroupConfig::default()
+    });
+    shell.cluster.set("t", 1);
+    let id = types::TopicIdPartition {
+        topic_id: shell.cluster.view("t").unwrap().id,
+        partition: PartitionIndex(0),
+    };
+    let began = shell.now;
+    for (group, offset) in [("oldest", 9), ("passed", 4), ("g", 5)] {
+        commit_as(&mut shell, |it| {
+            (it.group_id, it.offsets[0].offset) = (group.into(), Offset(offset))
+        });
+        shell.pass(1);
+    }
+    commit_as(&mut shell, |it| {
+        (it.group_id, it.retention_time_ms) = ("own time".into(), DAY_MS)
+    });
+    let mut kept_after = |millis, log_start, unused_since| {
+        shell.pass(millis);
+        let release = OffsetRelease {
+            log_starts: [(id, Offset(log_start))].into(),
+            unused_since,
+        };
+        let [first, second] = [shell.token(), shell.token()];
+        let effects = shell.shard.release_offsets(shell.now, first, release.into());
+        shell.run(effects);
+        shell.pass(1);
+        let effects = shell.shard.kept_offsets(shell.now, second, &shell.cluster);
+        shell.run(effects);
+        let Some(GroupResponse::KeptOffsets(KeptOffsetsResponse(Ok(kept)))) = shell.answer(second) else {
+            panic!("no list of kept offsets");
+        };
+        assert_eq!(kept.partitions.contains(&id), !kept.groups.is_empty());
+        let names = Vec::from_iter(kept.groups.iter().map(|(_, name)| &**name));
+        (shell.shard.offset_count(), names.join(" "))
+    };
+    assert_eq!(
+        kept_after(2 * DAY_MS, 5, Some(began)),
+        (3, String::new()),
+        "the period comes first"
+    );
+    assert_eq!(kept_after(30 * DAY_MS, 0, None), (3, "g oldest passed".into()));
+    assert_eq!(kept_after(0, 5, None), (2, "g oldest".into()));
+    assert_eq!(kept_after(0, 5, Some(began)), (1, "g".into()));
+}
+
+#[test]
 fn the_progress_of_a_redrive_does_not_expire() {
     let mut shell = Shell::new(GroupConfig::default());
     commit_as(&mut shell, |request| request.group_id = "klamm-redrive-g".into());

@@ -3,6 +3,7 @@
 mod added_partitions;
 mod complete_transaction;
 mod deleted_topics;
+mod kept_offsets;
 mod mirrored_offsets;
 mod offset_commit;
 mod offset_delete;
@@ -15,6 +16,7 @@ mod undeleted_topics;
 pub use complete_transaction::CompleteTransactionResponse;
 pub use deleted_topics::CommittedTopic;
 pub(super) use deleted_topics::is_of_deleted_topic;
+pub use kept_offsets::{KeptOffsets, KeptOffsetsResponse, OffsetRelease, ReleaseOffsetsResponse};
 pub use mirrored_offsets::{
     ComparedLog, CopyOffsetsResponse, CopyOutcome, HeldOffset, HeldOffsetsResponse, LowerOffsetsRequest,
     LowerOffsetsResponse, OffsetToCopy,

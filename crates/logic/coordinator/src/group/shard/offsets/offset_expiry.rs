@@ -10,6 +10,8 @@
 //! A later commit restarts the period. Kafka counts only from the commit in the last two cases. A quiet partition then loses its offset
 //! as soon as its consumer restarts.
 //!
+//! Unless the operator has set the period, an offset outlasts it while its log still has that offset (`kept_offsets`).
+//!
 //! While an open transaction has an offset for a partition, neither that partition's committed offset nor the group
 //! expires (KAFKA-19163).
 //!
@@ -18,7 +20,7 @@
 //! A share group never expires. A streams group stays for at least one more interval between checks. Its members may
 //! only have paused, and GROUP_ID_NOT_FOUND would end them.
 
-use types::{TimestampMs, TopicName};
+use types::{PartitionIndex, TimestampMs, TopicName};
 
 use crate::group::classic::GroupId;
 use crate::group::kinds::Group;
@@ -67,17 +69,14 @@ impl GroupShard {
             }
             last = Some(id);
             let unused_since = self.unused_since.remove(id);
-            let is_redrive = id.starts_with(REDRIVE_GROUP_PREFIX);
-            let is_needed = |topic: &TopicName| {
-                is_redrive || group.needs_offsets_of(topic) || cluster.mirrored_topic(topic).is_some()
-            };
+            let is_needed = |topic: &TopicName| is_needed(id, group, topic, cluster);
             let has_unneeded = || self.offsets.get(id).is_some_and(|topics| !topics.keys().all(is_needed));
             if matches!(group, Group::Consumer(_) | Group::Streams(_)) && has_unneeded() {
                 records.extend(start_retention(group, now));
             }
-            let is_expired = |committed: &CommittedOffset| {
-                let since = retention_start(group, committed);
-                since.is_some_and(|since| self.is_expired(committed, since, self.wall.agreed(now)))
+            let is_expired = |topic: &TopicName, partition, committed: &CommittedOffset| {
+                self.overdue_since(group, committed, now)
+                    .is_some_and(|since| self.kept_in(topic, partition, committed, since, cluster).is_none())
             };
             if !self.expire_offsets_of(id, limit, records, is_needed, is_expired) || !group.is_empty() {
                 continue;
@@ -108,14 +107,14 @@ impl GroupShard {
         limit: usize,
         records: &mut Vec<CoordinatorRecord>,
         is_needed: impl Fn(&TopicName) -> bool,
-        is_expired: impl Fn(&CommittedOffset) -> bool,
+        is_expired: impl Fn(&TopicName, PartitionIndex, &CommittedOffset) -> bool,
     ) -> bool {
         let mut all_expired = !self.pending_offsets.has_group(group_id);
         for (topic, partitions) in self.offsets.get(group_id).into_iter().flatten() {
             let needed = is_needed(topic);
             for (partition, committed) in partitions {
                 let is_pending = self.pending_offsets.contains(group_id, topic, *partition);
-                if records.len() < limit && !needed && !is_pending && is_expired(committed) {
+                if records.len() < limit && !needed && !is_pending && is_expired(topic, *partition, committed) {
                     let key = RecordKey::encode_offset_commit(group_id, topic, *partition);
                     records.push(CoordinatorRecord::tombstone(key));
                 } else {
@@ -126,12 +125,26 @@ impl GroupShard {
         all_expired
     }
 
-    fn is_expired(&self, committed: &CommittedOffset, since: TimestampMs, now: TimestampMs) -> bool {
-        match committed.expire_timestamp {
+    /// The start of the offset's retention period, if that period is over.
+    pub(super) fn overdue_since(
+        &self,
+        group: &Group,
+        committed: &CommittedOffset,
+        now: TimestampMs,
+    ) -> Option<TimestampMs> {
+        let now = self.wall.agreed(now);
+        retention_start(group, committed).filter(|since| match committed.expire_timestamp {
             Some(expires) => now >= expires,
-            None => now.since(since) >= self.config.offsets_retention_ms,
-        }
+            None => now.since(*since) >= self.config.offsets_retention_ms,
+        })
     }
+}
+
+/// Whether the group's offsets in this topic stay at any age.
+pub(super) fn is_needed(group_id: &str, group: &Group, topic: &TopicName, cluster: &dyn ClusterView) -> bool {
+    group_id.starts_with(REDRIVE_GROUP_PREFIX)
+        || group.needs_offsets_of(topic)
+        || cluster.mirrored_topic(topic).is_some()
 }
 
 /// The record that starts the retention period of a consumer or streams group, unless its epoch has one.
