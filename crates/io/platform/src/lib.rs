@@ -21,7 +21,7 @@ mod tests;
 #[cfg(target_os = "linux")]
 mod volume_id;
 
-pub use closed_pipe::is_reader_gone;
+pub use closed_pipe::{is_reader_gone, wait_until_read, watch_pipe};
 pub use cpu_waits::{CoreTicks, CpuLimits, Throttling, run_queue_time};
 pub use hangup::is_hangup_ignored;
 #[cfg(target_os = "linux")]

@@ -12,7 +12,7 @@ use admin::groups::{
 use admin::words::thousands;
 use anyhow::{Error, Result, anyhow};
 use terminal::output::note;
-use terminal::program::{is_broken_pipe, is_output_closed};
+use terminal::program::is_broken_pipe;
 use tokio::time::timeout;
 
 use super::consume_command::{ConsumeArgs, topics_of};
@@ -85,17 +85,6 @@ async fn older_offsets(args: &ConsumeArgs, places: &[TopicPartition]) -> Result<
         _ => 0,
     };
     Ok(unread.iter().map(count).sum())
-}
-
-/// Warns if the reader of the output has ended before the command. `done` is what the group did with `count` records.
-pub(super) fn note_closed_output(args: &ConsumeArgs, count: u64, done: &str) {
-    if count > 0 && args.max_messages != Some(count) && is_output_closed() {
-        note(&format!(
-            "warning: the output was closed, and {} records were {done}, also those that stayed unread in the pipe: \
-             -n COUNT takes only that many",
-            thousands(count)
-        ));
-    }
 }
 
 /// Names the cause of a failure if the group is of another type than the options say.

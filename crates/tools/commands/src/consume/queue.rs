@@ -1,7 +1,7 @@
 //! `--share`: takes records from a queue, as a member of a share group.
 //!
-//! A record is acknowledged only after it was written to standard output, as PRINT-1 demands of offsets. If the write
-//! fails, the end of the session releases the record.
+//! A record is acknowledged only after it was printed, as PRINT-1 demands of offsets. If the write fails,
+//! the end of the session releases the record.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use admin::share_consumer::{Ack, AckOutcome, AcquireMode, ShareConsumer, ShareOp
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
 use rdkafka::message::{Header, OwnedHeaders, OwnedMessage, Timestamp};
-use terminal::output::{note, write_bytes};
+use terminal::clients::RecordOutput;
+use terminal::output::note;
 use terminal::program::is_output_closed;
 use terminal::stop_signal::StopSignal;
 
-use super::advice::note_closed_output;
 use super::consume_command::ConsumeArgs;
 
 /// With `--exit-at-end`, the lag is checked after this time without a record.
@@ -39,6 +39,7 @@ struct Queue<'a> {
     args: &'a ConsumeArgs,
     group: &'a str,
     consumer: ShareConsumer,
+    output: RecordOutput,
     printed: u64,
     /// The number of printed records whose acknowledgement has failed.
     unacknowledged: usize,
@@ -61,17 +62,12 @@ pub(super) async fn take_from_queue(
         args,
         group,
         consumer: ShareConsumer::join(&args.connection, options).await?,
+        output: RecordOutput::of_member(stop),
         printed: 0,
         unacknowledged: 0,
     };
     let printed = queue.print(places, poll_records, stop).await;
     let unacknowledged = queue.unacknowledged + warn_of_failures(&queue.consumer.close().await);
-    let done = match args.acknowledge {
-        None | Some(Acknowledgement::Accept) => "acknowledged",
-        Some(Acknowledgement::Release) => "released",
-        Some(Acknowledgement::Reject) => "rejected",
-    };
-    note_closed_output(args, queue.printed.saturating_sub(unacknowledged as u64), done);
     printed?;
     ensure!(
         unacknowledged == 0,
@@ -110,32 +106,35 @@ impl Queue<'_> {
                 continue;
             }
             polled.records.truncate(usize::try_from(left).unwrap_or(usize::MAX));
-            self.write(&polled.records).await?;
-            self.printed += polled.records.len() as u64;
-            left -= polled.records.len() as u64;
-            for record in &polled.records {
+            let (printed, written) = self.write(&polled.records).await?;
+            self.printed += printed as u64;
+            left -= printed as u64;
+            for record in polled.records.iter().take(printed) {
                 self.consumer.acknowledge(record, ack);
             }
+            written?;
         }
         Ok(())
     }
 
     /// Writes the records to standard output. Their locks are renewed while a slow reader or registry delays this.
-    async fn write(&mut self, records: &[ShareRecord]) -> Result<()> {
-        let args = self.args;
+    /// Returns the result of [`RecordOutput::print_each`].
+    async fn write(&mut self, records: &[ShareRecord]) -> Result<(usize, std::io::Result<()>)> {
+        let (args, mut output) = (self.args, self.output.clone());
         let mut writing = std::pin::pin!(async {
-            let (format, mut bytes) = (args.record_format(), Vec::new());
+            let (format, mut texts) = (args.record_format(), Vec::new());
             for record in records {
-                let deliveries = Some(record.delivery_count);
+                let (deliveries, mut bytes) = (Some(record.delivery_count), Vec::new());
                 args.append(&format, &message_of(record), deliveries, &mut bytes)
                     .await?;
+                texts.push(bytes);
             }
-            anyhow::Ok(tokio::task::spawn_blocking(move || write_bytes(bytes)).await?)
+            anyhow::Ok(tokio::task::spawn_blocking(move || output.print_each(&texts)).await?)
         });
         loop {
             let pause = self.consumer.lock_timeout().unwrap_or(LOCK) / 3;
             if let Ok(written) = tokio::time::timeout(pause, &mut writing).await {
-                return written?;
+                return written;
             }
             for record in records {
                 self.consumer.acknowledge(record, Ack::Renew);

@@ -13,7 +13,6 @@ use terminal::output::note;
 use terminal::program::is_output_closed;
 use terminal::stop_signal::StopSignal;
 
-use super::advice::note_closed_output;
 use super::consume_command::{ConsumeArgs, topics_of};
 use crate::partition_faults::TopicHealth;
 
@@ -44,7 +43,7 @@ impl<'a> Stream<'a> {
     /// Reads these partitions, which are sorted.
     pub(super) async fn read(mut self, places: &[TopicPartition]) -> Result<()> {
         let args = self.args;
-        let mut gathered = Printed::default();
+        let mut gathered = Printed::new(args.group.is_some(), self.stop);
         // The end of a partition is reported without the topic's name. So with `--exit-at-end`, each topic has its own
         // consumer.
         for places in places.chunk_by(|one, other| !args.exit_at_end || one.0 == other.0) {
@@ -62,9 +61,7 @@ impl<'a> Stream<'a> {
             let printed = self.print(&consumer, topic, &mut gathered).await;
             if args.group.is_some() {
                 match consumer.commit_consumer_state(CommitMode::Sync) {
-                    Ok(()) | Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset)) => {
-                        note_closed_output(args, gathered.flushed().min(self.printed), "committed");
-                    }
+                    Ok(()) | Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset)) => {}
                     Err(error) => note(&format!("warning: the offsets were not committed: {error}")),
                 }
             }

@@ -254,7 +254,7 @@ async fn read(
     let limit = options.limit::<i64>("max-messages")?;
     let patience = patience(options)?;
     let stop = StopSignal::listen_for_consumer()?;
-    let mut gathered = Printed::default();
+    let mut gathered = Printed::new(in_group, &stop);
     let ended = loop {
         if limit.is_some_and(|limit| *count >= limit) {
             break Ok(ExitCode::SUCCESS);
@@ -284,8 +284,10 @@ async fn read(
                 }
                 gathered.add(&record, in_group);
                 *count += 1;
-                if gathered.is_full() {
-                    gathered.flush(consumer)?;
+                if gathered.is_full()
+                    && let Err(error) = gathered.flush(consumer)
+                {
+                    return stop.exit_code().map(ExitCode::from).ok_or(error);
                 }
             }
             Err(error) if is_passing(&error) || is_missing(&error) => {}

@@ -1,6 +1,6 @@
 //! `kafka-console-share-consumer` (`ConsoleShareConsumer`).
 //!
-//! PRINT-1 holds here, too: a record is acknowledged only after it was written to standard output.
+//! PRINT-1 holds here, too: a record is acknowledged only after it was printed.
 
 use std::process::ExitCode;
 use std::time::Instant;
@@ -10,7 +10,8 @@ use anyhow::Result;
 use rdkafka::Timestamp;
 use rdkafka::message::{Header, OwnedHeaders, OwnedMessage};
 use records::TimestampType;
-use terminal::output::{note, write_bytes};
+use terminal::clients::RecordOutput;
+use terminal::output::note;
 use terminal::stop_signal::StopSignal;
 
 use super::consumer_options::{self as shared, check_names, named_group, note_timeout, patience};
@@ -81,7 +82,7 @@ async fn read(
 ) -> Result<ExitCode> {
     let (limit, patience) = (options.limit::<i64>("max-messages")?, patience(options)?);
     let stop = StopSignal::listen_for_consumer()?;
-    let mut last_record = Instant::now();
+    let (mut output, mut last_record) = (RecordOutput::of_member(&stop), Instant::now());
     while limit.is_none_or(|limit| *count < limit) {
         let left = limit.map_or(u64::MAX, |limit| limit - *count);
         if let Ok(left) = i32::try_from(left) {
@@ -100,7 +101,9 @@ async fn read(
         // A broker without KIP-1206 hands out whole batches. The rest is released at the end.
         polled.records.truncate(usize::try_from(left).unwrap_or(usize::MAX));
         if !polled.records.is_empty() {
-            print(options, formatter, &polled.records, consumer, count)?;
+            if let Err(error) = print(options, formatter, &polled.records, consumer, &mut output, count) {
+                return stop.exit_code().map(ExitCode::from).ok_or(error);
+            }
             last_record = Instant::now();
         }
     }
@@ -113,6 +116,7 @@ fn print(
     formatter: &MessageFormatter,
     records: &[ShareRecord],
     consumer: &mut ShareConsumer,
+    output: &mut RecordOutput,
     count: &mut u64,
 ) -> Result<()> {
     let usual = match (options.has("reject"), options.has("release")) {
@@ -120,8 +124,9 @@ fn print(
         (_, true) => Ack::Release,
         _ => Ack::Accept,
     };
-    let (mut text, mut acks) = (Vec::new(), Vec::new());
+    let (mut texts, mut acks) = (Vec::new(), Vec::new());
     let formatted = records.iter().try_for_each(|record| {
+        let mut text = Vec::new();
         acks.push(
             match formatter.write(&message(record), Some(record.delivery_count), &mut text) {
                 Ok(()) => usual,
@@ -132,13 +137,15 @@ fn print(
                 Err(error) => return Err(error),
             },
         );
+        texts.push(text);
         Ok(())
     });
-    write_bytes(text)?;
-    for (record, ack) in records.iter().zip(acks) {
+    let (printed, written) = output.print_each(&texts);
+    for (record, ack) in records.iter().zip(acks).take(printed) {
         consumer.acknowledge(record, ack);
         *count += 1;
     }
+    written?;
     formatted
 }
 

@@ -6,6 +6,7 @@ mod input_lines;
 mod printed;
 mod quiet;
 mod raw_headers;
+mod record_output;
 mod unreachable_note;
 
 pub use codecs::CODECS;
@@ -14,4 +15,5 @@ pub use input_lines::InputLines;
 pub use printed::Printed;
 pub use quiet::{NO_GROUP, Quiet, is_group_refused, is_passing};
 pub use raw_headers::RawHeaders;
+pub use record_output::RecordOutput;
 pub use unreachable_note::UnreachableNote;

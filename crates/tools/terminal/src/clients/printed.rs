@@ -1,11 +1,10 @@
 //! Buffers consumed records for standard output, with the last offset of each partition.
 //!
-//! PRINT-1: an offset is stored for the next commit only after the records before it were written to standard output.
-//! Otherwise, if the output pipe closed, the group would commit offsets of records that were never printed, and would
-//! skip those records.
+//! PRINT-1: an offset is stored for the next commit only after the records before it were written to standard output,
+//! and taken by the reader if that is a pipe. Otherwise the group would skip records that nobody has read.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::io::Write;
 
 use anyhow::{Context as _, Result};
 use rdkafka::consumer::{Consumer as _, StreamConsumer};
@@ -13,6 +12,8 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Message as _};
 
 use super::quiet::Quiet;
+use super::record_output::RecordOutput;
+use crate::stop_signal::StopSignal;
 
 /// The buffer is flushed at this size, or as soon as no further record is waiting.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -25,12 +26,24 @@ const RECORDS_MAX: usize = 10_000;
 pub struct Printed {
     bytes: Vec<u8>,
     records: usize,
-    flushed: u64,
+    output: RecordOutput,
     /// The last record's offset, by topic and partition.
     offsets: BTreeMap<String, BTreeMap<i32, i64>>,
 }
 
 impl Printed {
+    /// An empty buffer. Only a consumer in a group waits for the reader of a pipe.
+    pub fn new(in_group: bool, stop: &StopSignal) -> Self {
+        Self {
+            output: if in_group {
+                RecordOutput::of_member(stop)
+            } else {
+                RecordOutput::default()
+            },
+            ..Self::default()
+        }
+    }
+
     /// The output buffer, to which the caller appends the next record.
     pub fn bytes(&mut self) -> &mut Vec<u8> {
         &mut self.bytes
@@ -56,11 +69,6 @@ impl Printed {
         }
     }
 
-    /// The number of records that have been flushed.
-    pub fn flushed(&self) -> u64 {
-        self.flushed
-    }
-
     /// Whether no record is waiting for a flush.
     pub fn is_empty(&self) -> bool {
         self.records == 0
@@ -68,12 +76,12 @@ impl Printed {
 
     /// Whether the buffer must be flushed before the next record.
     pub fn is_full(&self) -> bool {
-        self.bytes.len() >= BUFFER_BYTES || self.records >= RECORDS_MAX
+        self.output.takes_one() || self.bytes.len() >= BUFFER_BYTES || self.records >= RECORDS_MAX
     }
 
     /// Writes the records to standard output, then stores their offsets for the next commit.
     pub fn flush(&mut self, consumer: &StreamConsumer<Quiet>) -> Result<()> {
-        self.flush_to(&mut io::stdout().lock(), |topic, partition, offset| {
+        self.flush_to(&mut self.output.clone(), |topic, partition, offset| {
             match consumer.store_offset(topic, partition, offset) {
                 // The `State` error means that the partition was revoked. Its new owner reads these records again.
                 Ok(()) | Err(KafkaError::StoreOffset(RDKafkaErrorCode::State)) => Ok(()),
@@ -86,7 +94,6 @@ impl Printed {
         out.write_all(&self.bytes)?;
         out.flush()?;
         self.bytes.clear();
-        self.flushed += self.records as u64;
         self.records = 0;
         for (topic, partitions) in std::mem::take(&mut self.offsets) {
             for (partition, offset) in partitions {
@@ -100,6 +107,7 @@ impl Printed {
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;
+    use std::io;
 
     use super::*;
 

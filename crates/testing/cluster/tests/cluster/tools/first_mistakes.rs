@@ -145,7 +145,7 @@ fn a_lower_retention_comes_with_a_warning_and_the_command_that_reverts_it() {
 }
 
 #[test]
-fn records_that_are_left_out_repeated_or_taken_unread_are_named() {
+fn records_that_are_left_out_or_repeated_are_named_and_unread_ones_stay() {
     let user = User::with(&[TopicSpec::new("t", 1, 1)]);
     user.hears("produce t a b c", 0, "");
     user.hears("consume t -e", 0, "up to 3 older ones");
@@ -156,10 +156,12 @@ fn records_that_are_left_out_repeated_or_taken_unread_are_named() {
     user.hears(&reset("g --to-timestamp 3600"), 1, "as in 3600s");
     user.hears(&reset("g --to-timestamp 2001-01-01T10:00+01"), 0, "T09:00:00Z");
     user.hears(&reset("w --share --to-earliest"), 0, "");
-    for (group, done) in [("g", "were committed"), ("w --share", "were acknowledged")] {
+    for group in ["g", "w --share"] {
         let mut command = user.spawn(&format!("consume t -g {group}"));
         command.stdout.take().unwrap().read_exact(&mut [0; 2]).unwrap();
-        ends(command, 0, done);
+        ends(command, 0, "");
+        let rest = user.spawn(&format!("consume t -e -g {group}")).wait_with_output();
+        assert_eq!(rest.unwrap().stdout, b"b\nc\n", "{group}");
     }
     user.hears("consume t -e -g w", 1, "add --share");
     user.hears("consume t -e -g g --share", 1, "leave out --share");

@@ -364,7 +364,8 @@ fn a_running_member_gets_the_backlog_of_an_undeleted_topic() {
     let mut member = Killed(member.unwrap());
     partition_when(&cluster, |partition| partition["members"] == 1);
     run(&cluster, "topic undelete jobs --replace");
+    let output = member.0.stdout.take().unwrap();
+    let printed = std::thread::spawn(|| std::io::read_to_string(output));
     wait_until("the member's end", 60, || Ok(member.0.try_wait()?)).unwrap();
-    let printed = std::io::read_to_string(member.0.stdout.take().unwrap());
-    assert_eq!(printed.unwrap(), "a\nc\n");
+    assert_eq!(printed.join().unwrap().unwrap(), "a\nc\n");
 }

@@ -1,4 +1,4 @@
-//! What `klamm consume` and `kafka-console-consumer` do after a stop signal.
+//! What `klamm consume` and `kafka-console-consumer` do after a stop signal, or after the end of their reader.
 
 use std::io::Read as _;
 use std::process::{Child, Command, Stdio};
@@ -22,7 +22,7 @@ fn cluster_with_record(value: &str) -> Cluster {
 struct Consumer(Child);
 
 impl Consumer {
-    /// Starts the command, and waits until it begins to print. The rest of its output isn't read.
+    /// Starts the command, and waits until it begins to print. Only the first four bytes of its output are read.
     fn start(cluster: &Cluster, line: &str) -> Self {
         let child = Command::new(klamm_binary().unwrap())
             .args(line.split(' '))
@@ -30,7 +30,7 @@ impl Consumer {
             .stdout(Stdio::piped())
             .spawn();
         let mut consumer = Self(child.unwrap());
-        consumer.0.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        consumer.0.stdout.as_mut().unwrap().read_exact(&mut [0; 4]).unwrap();
         consumer
     }
 
@@ -81,4 +81,37 @@ fn a_stopped_consumer_ends_even_if_its_output_is_not_read() {
             scope.spawn(move || assert_eq!(consumer.stop(Signal::TERM), Some(143), "{command}"));
         }
     });
+}
+
+#[test]
+fn a_group_goes_on_after_the_last_record_that_its_reader_has_taken() {
+    let cluster = Cluster::start(1).unwrap();
+    cluster.create_topic(&TopicSpec::new("orders", 1, 1)).unwrap();
+    let run = |line: &str| {
+        let line = format!("{line} --bootstrap-server {}", cluster.bootstrap());
+        let output = cluster.klamm(&Vec::from_iter(line.split(' '))).unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    run("produce orders a b c d e");
+    for group in ["queue", "console-queue"] {
+        run(&format!(
+            "config alter group {group} -c share.auto.offset.reset=earliest"
+        ));
+    }
+    for (command, limit) in [
+        (format!("{CONSUME} --group plain"), "-n"),
+        (format!("{CONSOLE_CONSUMER} --group console"), "--max-messages"),
+        ("consume orders --share --group queue".to_owned(), "-n"),
+        (
+            "kafka-console-share-consumer --topic orders --group console-queue".to_owned(),
+            "--max-messages",
+        ),
+    ] {
+        let mut consumer = Consumer::start(&cluster, &format!("{command} {limit} 5"));
+        drop(consumer.0.stdout.take());
+        wait_until("the consumer to exit", 60, || Ok(consumer.0.try_wait()?)).unwrap();
+        run("produce orders later");
+        assert_eq!(run(&format!("{command} {limit} 1")), "c\n", "{command}");
+    }
 }
