@@ -224,6 +224,26 @@ fn dead_letters_go_back_once_from_their_copy_or_from_the_source() {
 }
 
 #[test]
+fn a_redrive_repeats_records_for_other_groups_only_on_request() {
+    let cluster = queue(DEAD_LETTERS);
+    run(&cluster, "produce jobs -p 1 a");
+    reject(&cluster, 1);
+    run(&cluster, "group reset-offsets billing -t jobs --to-latest --execute");
+    run(
+        &cluster,
+        "group reset-offsets audit --share -t jobs --to-latest --execute",
+    );
+    run(
+        &cluster,
+        "group reset-offsets watchers -t dlq.jobs --to-latest --execute",
+    );
+    assert_refused(&cluster, "group redrive workers", "twice: audit, billing\n");
+    assert_eq!(run(&cluster, "consume jobs --from-beginning -e"), "a\n");
+    run(&cluster, "group redrive workers --repeat-for-others");
+    assert_eq!(run(&cluster, &format!("{TAKE} -n 1")), "a\n");
+}
+
+#[test]
 fn an_unsendable_letter_is_named_and_holds_up_no_other() {
     let cluster = queue(DEAD_LETTERS);
     run(&cluster, &format!("produce jobs -p 1 a b {} c", "x".repeat(5_000)));

@@ -6,7 +6,7 @@ use std::ops::Range;
 use admin::brokers::Brokers;
 use admin::groups::{
     DEAD_LETTER_TOPIC, QueueSettings, REDRIVE_GROUP_PREFIX, SHARE, TopicPartition, committed_offsets, listed_groups,
-    share_offsets,
+    readers_by_topic, share_offsets,
 };
 use admin::printable::printable;
 use admin::topics::describe_topics;
@@ -40,6 +40,9 @@ pub struct RedriveArgs {
     /// Skip dead letters whose record is gone, or that their topic refuses [default: stop at the first]
     #[arg(long)]
     skip_unsendable: bool,
+    /// Send records back although other groups may read their topic, and get them twice [default: refuse]
+    #[arg(long)]
+    repeat_for_others: bool,
     /// Compression codec, for records that are too large for their topic without one
     #[arg(short = 'z', long, value_parser = CODECS, default_value = "none")]
     codec: String,
@@ -81,6 +84,8 @@ struct Run<'a> {
     /// The group's partitions. Nothing is read from or written to others, because a letter's headers prove nothing:
     /// any producer of the dead-letter topic can write them.
     queues: BTreeSet<TopicPartition>,
+    /// The topics that must get no record, each with the reason.
+    shared: BTreeMap<String, String>,
     letters: Reader,
     sources: Reader,
     /// The offsets that the sources held when they were first read.
@@ -124,12 +129,15 @@ impl RedriveArgs {
         let id = self.progress_id();
         // Without the permission on this group, librdkafka would only report a time-out.
         committed_offsets(&mut brokers, &id).await?;
+        let queues = share_offsets(&mut brokers, group).await?.into_keys().collect();
+        let shared = self.shared_topics(&mut brokers, &queues).await;
         let letters = Reader::new(&self.connection, &id, !self.dry_run)?;
         let sender = (!self.dry_run).then(|| self.sender(&letters));
         let mut run = Run {
             args: &self,
             sender: sender.transpose()?,
-            queues: share_offsets(&mut brokers, group).await?.into_keys().collect(),
+            queues,
+            shared,
             letters,
             sources: Reader::new(&self.connection, &id, false)?,
             extents: BTreeMap::new(),
@@ -148,6 +156,37 @@ impl RedriveArgs {
             self.output.write(&run.into_result(), text)?;
         }
         ended
+    }
+
+    /// Those topics of the group in which a record that is sent back may reach another group, each with the reason.
+    async fn shared_topics(
+        &self,
+        brokers: &mut Brokers,
+        queues: &BTreeSet<TopicPartition>,
+    ) -> BTreeMap<String, String> {
+        if self.repeat_for_others {
+            return BTreeMap::new();
+        }
+        let readers = readers_by_topic(brokers).await;
+        let shared = queues.iter().filter_map(|(topic, _)| {
+            let reason = match &readers {
+                Ok(readers) => {
+                    let others = readers.get(topic)?.iter();
+                    let others = others.filter(|it| **it != self.name && !it.starts_with(REDRIVE_GROUP_PREFIX));
+                    let others = Vec::from_iter(others.map(|it| printable(it).to_string()));
+                    if others.is_empty() {
+                        return None;
+                    }
+                    format!(
+                        "other groups read {topic}, and would get its records twice: {}",
+                        others.join(", ")
+                    )
+                }
+                Err(error) => format!("other groups may read {topic}, and would get its records twice: {error:#}"),
+            };
+            Some((topic.clone(), reason))
+        });
+        shared.collect()
     }
 
     fn progress_id(&self) -> String {
@@ -191,6 +230,7 @@ impl Run<'_> {
             };
             match self.record_of(&mut letter).await?.and_then(Content::if_sendable) {
                 Ok(content) if self.is_first(&letter, &content) => {
+                    self.check_unshared(&letter.source.0)?;
                     let record = Outgoing {
                         letter_offset: offset,
                         source: letter.source,
@@ -220,6 +260,19 @@ impl Run<'_> {
             }
         }
         self.commit(&records, place, unread.start)
+    }
+
+    /// Fails if another group may read the topic. A dry run warns once.
+    fn check_unshared(&mut self, topic: &str) -> Result<()> {
+        if let Some(reason) = self.shared.remove(topic) {
+            let text = format!(
+                "{reason}\nif they can take that, add --repeat-for-others; otherwise let a worker read {} itself",
+                printable(&self.result.dead_letter_topic)
+            );
+            ensure!(self.args.dry_run, text);
+            note(&format!("warning: {text}"));
+        }
+        Ok(())
     }
 
     /// Whether the topic hasn't yet taken such a record. It then goes alone, because a refusal aborts the transaction,
