@@ -10,6 +10,8 @@
 //!   earlier leader was elected uncleanly, and left before its check.
 //! - LOST-4: a marker of a later transaction never ends one from before an undelete or a rescue. Its sender has stored
 //!   the outcomes of all earlier ones (TXCO-7), so the leader applies that outcome first.
+//! - LOST-5: an operator's marker doesn't abort a transaction that its coordinator has committed, or may still commit.
+//!   Consumers would get only the records in its other partitions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -247,6 +249,39 @@ impl TransactionCalls {
             self.write_lost_marker(&partition, &open, stored).await?;
         }
         Ok(())
+    }
+
+    /// Refuses an operator's abort marker with INVALID_TXN_STATE, unless the transaction that it would end hangs (LOST-5).
+    pub(super) async fn check_hangs(&self, id: TopicIdPartition, marker: &TransactionMarker) -> Result<(), ErrorCode> {
+        let Some(partition) = self.replicas.partition(id) else {
+            return Ok(());
+        };
+        // The partition refuses a marker with an older epoch. With KIP-890, it needs a newer one.
+        let is_ended = |open: &ProducerEntry| {
+            let needs_newer = marker.version == TransactionVersion::V2 && open.producer_epoch.0 < i16::MAX;
+            open.producer_id == marker.producer.id
+                && marker.producer.epoch.0 >= open.producer_epoch.0 + i16::from(needs_newer)
+        };
+        let find_open = || {
+            partition
+                .inherited_transactions(Offset(i64::MAX))
+                .into_iter()
+                .find(is_ended)
+        };
+        let Some(open) = find_open().filter(|_| self.topic_id(TRANSACTIONS_TOPIC).is_some()) else {
+            return Ok(());
+        };
+        let outcome = self
+            .outcome_of(&self.describe_open(&partition, &open), &mut KnownShards::new())
+            .await;
+        match outcome {
+            // A transaction that has changed meanwhile may be the producer's next one.
+            Ok(Outcome::Lost | Outcome::Stored { committed: false }) if find_open().is_none_or(|now| now == open) => {
+                Ok(())
+            }
+            Ok(_) | Err(ErrorCode::ConcurrentTransactions) => Err(ErrorCode::InvalidTxnState),
+            Err(_) => Err(ErrorCode::CoordinatorNotAvailable),
+        }
     }
 
     fn describe_open(&self, partition: &Partition, open: &ProducerEntry) -> OpenInLog {

@@ -107,10 +107,17 @@ impl TransactionCalls {
         }
     }
 
-    /// Writes a transaction marker that an operator has requested.
+    /// Writes a transaction marker that an operator has requested. It aborts only a transaction that hangs (LOST-5).
     pub async fn write_marker(&self, to: &TopicPartition, marker: TransactionMarker) -> Result<(), ErrorCode> {
-        self.write_marker_by_id(self.topic_id(to.topic.as_str()), to.partition, marker, None)
-            .await
+        let topic_id = self.topic_id(to.topic.as_str());
+        if let Some(topic_id) = topic_id.filter(|_| !marker.committed) {
+            let id = TopicIdPartition {
+                topic_id,
+                partition: to.partition,
+            };
+            Box::pin(self.check_hangs(id, &marker)).await?;
+        }
+        self.write_marker_by_id(topic_id, to.partition, marker, None).await
     }
 
     /// Appends a marker to a partition that this broker leads, and waits until it is committed.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
+use types::ErrorCode;
 use wire::messages::describe_producers_request::TopicRequest;
 use wire::messages::describe_producers_response::ProducerState;
 use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
@@ -128,5 +129,9 @@ pub async fn abort_in_partition(brokers: &mut Brokers, name: &str, index: i32, p
     let topics = response.markers.iter().flat_map(|marker| &marker.topics);
     let result = topics.flat_map(|topic| &topic.partitions).next();
     let code = result.context("the response contains no partition")?.error_code;
-    accepted(&format!("aborting the transaction in {name}-{index}"), code, None)
+    let reason = (code == ErrorCode::InvalidTxnState.code()).then_some(
+        "this transaction doesn't hang, so consumers could get a part of it. `klamm transaction list --open` shows its id, \
+         and `klamm transaction abort ID` aborts it in all its partitions",
+    );
+    accepted(&format!("aborting the transaction in {name}-{index}"), code, reason)
 }

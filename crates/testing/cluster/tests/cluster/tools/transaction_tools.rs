@@ -112,6 +112,17 @@ fn a_transaction_that_its_coordinator_has_lost_is_found_and_aborted() {
 }
 
 #[test]
+fn a_marker_aborts_no_part_of_a_live_transaction() {
+    let cluster = one_node();
+    let live = open_transaction(&cluster, "live");
+    let refusal = transactions(&cluster, "abort --topic held --partition 0 --start-offset 0").unwrap_err();
+    assert!(refusal.to_string().contains("doesn't hang"), "{refusal}");
+    live.commit_transaction(PATIENCE).unwrap();
+    wait_for_commit(&cluster, "live");
+    assert_eq!(read(&cluster, "read_committed"), ["live"]);
+}
+
+#[test]
 fn a_terminated_transaction_is_aborted_and_its_producer_is_fenced() {
     let cluster = one_node();
     let stuck = open_transaction(&cluster, "stuck");
