@@ -120,6 +120,7 @@ impl SavedOffsets {
             }
             let follows_consumer = last.cause == SaveCause::Commit && copy.cause != SaveCause::Commit;
             copy.is_interim = last.after == copy.offset && !follows_consumer;
+            copy.previous_at = Some(last.saved_at);
         }
         let reached = held()
             .filter(|held| copy.is_interim && !held.is_interim)

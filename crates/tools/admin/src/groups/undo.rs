@@ -109,8 +109,29 @@ impl SavedOffsets {
                 chosen.insert((copy.topic.clone(), copy.partition), copy.clone());
             }
         }
+        check_complete(&chosen, since_ms)?;
         Ok((chosen, warnings))
     }
+}
+
+/// Fails if a partition may have had an earlier change since that time, whose copy was replaced or has expired.
+fn check_complete(chosen: &Chosen, since_ms: i64) -> Result<()> {
+    let has_gap = |copy: &&SavedOffset| {
+        // A copy knows only of the changes that were still saved at its time.
+        let known_from_ms = copy.saved_ms - (copy.deadline_ms - copy.saved_ms);
+        copy.previous_ms
+            .map_or(since_ms < known_from_ms, |previous_ms| since_ms <= previous_ms)
+    };
+    if let Some(copy) = chosen.values().filter(has_gap).max_by_key(|copy| copy.saved_ms) {
+        bail!(
+            "the offset that {}-{} had at {} is no longer saved; `--at {}` goes back to its next saved one",
+            copy.topic,
+            copy.partition,
+            utc_text(since_ms),
+            utc_text(copy.saved_ms)
+        );
+    }
+    Ok(())
 }
 
 impl UndoPlan {
@@ -281,6 +302,7 @@ mod tests {
             partition,
             offset,
             saved_ms,
+            deadline_ms: saved_ms + 100,
             ..SavedOffset::default()
         };
         let copies = [(30, 0, 1, "id"), (30, 1, 2, "id"), (20, 0, 50, "id"), (10, 0, 99, "")];
@@ -296,5 +318,23 @@ mod tests {
         }
         assert!(saved.choose(Some(31)).is_err());
         assert_eq!(saved.changes().len(), 3);
+    }
+
+    #[test]
+    fn a_time_before_a_change_that_is_no_longer_saved_is_refused() {
+        let copy = |(saved_ms, previous_ms)| SavedOffset {
+            target_id: "id".into(),
+            saved_ms,
+            previous_ms,
+            deadline_ms: saved_ms + 100,
+            ..SavedOffset::default()
+        };
+        let saved = SavedOffsets {
+            group: "g".to_owned(),
+            copies: [(540, Some(530)), (530, Some(520)), (510, None)].map(copy).into(),
+            is_on: true,
+        };
+        let accepted = [409, 410, 510, 511, 520, 521, 540].map(|since| saved.choose(Some(since)).is_ok());
+        assert_eq!(accepted, [false, true, true, false, false, true, true]);
     }
 }

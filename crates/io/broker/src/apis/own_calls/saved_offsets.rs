@@ -79,6 +79,7 @@ async fn read(broker: &BrokerContext, access: &RequestAccess<'_>, call: Bytes) -
                 is_share: copy.state_epoch.is_some(),
                 returns_by_itself: copy.cause == SaveCause::TopicDeletion && image.successor(id.topic_id).is_some(),
                 after: Some(copy.after.0),
+                previous_ms: copy.previous_at.map(|at| at.0),
             })
     });
     Ok(offsets.collect())

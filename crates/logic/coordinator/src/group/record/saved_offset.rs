@@ -7,6 +7,8 @@ use crate::encoding::{Reader, RecordError, Writer};
 
 /// The record's type. It is far above Kafka's, whose coordinator and formatters skip the types that they don't know.
 const KEY_VERSION: i16 = 10_000;
+/// The tag of [`SavedOffset::previous_at`].
+const PREVIOUS_TAG: u32 = 0;
 
 /// The change before which an offset was saved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,6 +109,8 @@ pub struct SavedOffset {
     pub saved_at: TimestampMs,
     /// When the copy expires.
     pub deadline: TimestampMs,
+    /// The time of the partition's previous change, whose copy may be gone. Releases before 0.6 skip it.
+    pub previous_at: Option<TimestampMs>,
 }
 
 impl SavedOffset {
@@ -119,7 +123,7 @@ impl SavedOffset {
     /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         let (mut reader, _) = Reader::versioned(bytes, 0, 0)?;
-        Ok(Self {
+        let mut copy = Self {
             topic: TopicName::new(reader.string()?),
             offset: Offset(reader.i64()?),
             metadata: reader.string()?.to_owned(),
@@ -129,10 +133,20 @@ impl SavedOffset {
             is_interim: reader.i8()? != 0,
             saved_at: TimestampMs(reader.i64()?),
             deadline: TimestampMs(reader.i64()?),
-        })
+            previous_at: None,
+        };
+        reader.tags(|tag, field| {
+            if tag == PREVIOUS_TAG {
+                copy.previous_at = field.i64().ok().map(TimestampMs);
+            }
+        })?;
+        Ok(copy)
     }
 
     pub(crate) fn encode(&self) -> Bytes {
+        let previous = self
+            .previous_at
+            .map(|at| (PREVIOUS_TAG, Writer::structure().i64(at.0).finish()));
         Writer::flexible(0)
             .string(self.topic.as_str())
             .i64(self.offset.0)
@@ -143,7 +157,7 @@ impl SavedOffset {
             .i8(self.is_interim.into())
             .i64(self.saved_at.0)
             .i64(self.deadline.0)
-            .tags(&[])
+            .tags(previous.as_slice())
             .finish()
     }
 }

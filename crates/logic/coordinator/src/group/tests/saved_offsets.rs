@@ -105,6 +105,9 @@ fn the_offset_of_the_members_outlives_many_resets_failovers_and_compaction() {
     }
     assert_eq!(saved(&mut shell), [(Reset, 50), (Reset, 3), (Reset, 4)]);
     assert_eq!(copies(&mut shell)[0].1.metadata, "at 50");
+    let [first, after_gap, last] = [0, 1, 2].map(|at| copies(&mut shell)[at].1.clone());
+    assert_eq!((first.previous_at, last.previous_at), (None, Some(after_gap.saved_at)));
+    assert!(after_gap.previous_at > Some(first.saved_at));
     // An undo is a reset, so it can be undone. A clock that has gone back doesn't change the order.
     shell.now = shell.now.plus_ms(-1_000);
     commit(&mut shell, Reset, 50);
@@ -287,6 +290,7 @@ fn the_record_keeps_its_bytes() {
         is_interim: true,
         saved_at: TimestampMs(4),
         deadline: TimestampMs(5),
+        previous_at: None,
     };
     let long = i64::to_be_bytes;
     let parts: [&[u8]; 8] = [

@@ -112,6 +112,7 @@ impl GroupShard {
                     .entry(group_id.clone())
                     .or_insert_with(|| self.saved.next_time(&group_id, stored)),
                 deadline: stored.plus_ms(keep_ms),
+                previous_at: None,
             };
             copies.extend(
                 self.saved
@@ -147,6 +148,7 @@ impl GroupShard {
                 is_interim: false,
                 saved_at,
                 deadline: stored.plus_ms(keep_ms),
+                previous_at: None,
             };
             self.saved.put(&request.group_id, start.partition, copy)
         });
@@ -186,6 +188,7 @@ impl GroupShard {
                 is_interim: false,
                 saved_at: kept.deleted_at,
                 deadline: kept.deadline,
+                previous_at: None,
             };
             // A transaction can commit a later offset after the deletion.
             let is_outdated = |held: &SavedOffset| {
