@@ -17,15 +17,15 @@
   {{- $host := include "klamm.host" (list $root "controller" .) -}}
   {{- $voters = append $voters (printf "%d@%s:%v" (add $values.controller.minId .) $host $values.listeners.controller.containerPort) -}}
 {{- end -}}
-{{- $replicas := min 3 (include "klamm.brokerCount" $root) -}}
 {{- $settings := dict
   "process.roles" $roles
   "listeners" $listeners
   "listener.security.protocol.map" $protocols
   "controller.quorum.voters" $voters
   "controller.listener.names" $values.listeners.controller.name
-  "inter.broker.listener.name" $values.listeners.interbroker.name
-  "default.replication.factor" $replicas -}}
+  "inter.broker.listener.name" $values.listeners.interbroker.name -}}
+{{- /* Without the setting, the topics of a smaller cluster grow when it is scaled up. */ -}}
+{{- if ge (int (include "klamm.brokerCount" $root)) 3 }}{{ $_ := set $settings "default.replication.factor" 3 }}{{ end -}}
 {{- with $values.clusterId | default ($values.kraft).clusterId }}{{ $_ := set $settings "cluster.id" . }}{{ end -}}
 {{- if or $root.Klamm.hasZones (index $values $group).racks -}}
   {{- $_ := set $settings "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" -}}

@@ -119,7 +119,7 @@ impl Controller {
             self.rebalance_leaders(),
             self.remove_expired_tokens(),
             self.forget_expired_topics(),
-            self.grow_internal_topics(),
+            self.grow_topics(),
             self.elect_uncleanly(),
             self.balance()
         );

@@ -6,12 +6,12 @@
 
 mod active;
 mod balancer;
+mod default_replicas;
 mod expired_tokens;
 mod expired_topics;
 mod feed;
 mod first_users;
 mod heartbeat;
-mod internal_topics;
 mod log_ends;
 mod lost_metadata;
 mod mutation_quotas;

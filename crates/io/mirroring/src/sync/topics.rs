@@ -145,6 +145,7 @@ impl TopicPlan {
                     predecessors: topic.ancestry.predecessors.clone(),
                     source_epochs: topic.partitions.iter().map(|(_, epoch)| epoch.0).collect(),
                     replication_factor: factor.try_into().unwrap_or(1),
+                    is_default_factor: settings.replication_factor.is_none(),
                     configs: changes.set,
                     removed_configs: changes.removed,
                     diverged: Vec::new(),

@@ -70,7 +70,7 @@ pub use requests::{Sender, decide_one, sender};
 pub use security::check_security_level;
 pub use topics::create_partitions::{CreatePartitionsError, create_partitions};
 pub use topics::create_topics::{CreateTopicError, create_topics};
-pub use topics::default_replicas::can_grow_internal_topics;
+pub use topics::default_replicas::can_grow_topics;
 pub use topics::delete_topics::{DeleteTopicError, delete_topics};
 pub use topics::kept_topics::expire_kept_topics;
 pub use topics::letter_case::ignores_case_feature;

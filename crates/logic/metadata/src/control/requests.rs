@@ -13,7 +13,7 @@ use super::schema_ids::store_schema_id;
 use super::security::{
     alter_scram_credentials, create_acls, create_token, delete_acls, expire_token, remove_expired_tokens, renew_token,
 };
-use super::topics::default_replicas::grow_internal_topics;
+use super::topics::default_replicas::grow_topics;
 use super::topics::kept_topics::{expire_kept_topics, preview_deletion, purge_topic};
 use super::topics::store_outcome::store_outcome;
 use super::topics::undelete_topic::undelete_topic;
@@ -114,7 +114,7 @@ requests! {
     ExpireKeptTopics from Controller: expire_kept_topics(image, request),
     ElectUncleanly from Controller: elect_uncleanly(image, request, context),
     NewGeneration from Controller: new_generation(image, request, context),
-    GrowInternalTopics from Controller: grow_internal_topics(image, request, context),
+    GrowTopics from Controller: grow_topics(image, request, context),
     RemoveExpiredTokens from Controller: remove_expired_tokens(image, request, context.now),
 }
 

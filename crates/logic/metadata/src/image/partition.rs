@@ -70,6 +70,8 @@ pub struct PartitionRegistration {
     pub former_members: Vec<FormerMember>,
     /// A deletion of records that a replica may have missed.
     pub deleted: Option<proto::DeletedRecords>,
+    /// True if the cluster has chosen the replication factor, and false after an operator's reassignment.
+    pub grows: Option<bool>,
     /// The leader; `None` if no replica can lead.
     pub leader: Option<BrokerId>,
     /// The leader epoch. It grows with every leadership change, including the loss of a leader.
@@ -109,6 +111,7 @@ impl PartitionRegistration {
             last_known_elr: Vec::new(),
             former_members: Vec::new(),
             deleted: None,
+            grows: None,
             leader_epoch: LeaderEpoch(0),
             partition_epoch: PartitionEpoch(0),
             adding: Vec::new(),
@@ -162,6 +165,7 @@ impl PartitionRegistration {
             last_known_elr: broker_ids(&record.last_known_elr),
             former_members: record.former_members.iter().map(FormerMember::from_record).collect(),
             deleted: record.deleted,
+            grows: record.grows,
             leader: leader_from(record.leader),
             leader_epoch: LeaderEpoch(record.leader_epoch),
             partition_epoch: PartitionEpoch(record.partition_epoch),
@@ -186,6 +190,7 @@ impl PartitionRegistration {
             last_known_elr: numbers(&self.last_known_elr),
             former_members: self.former_members.iter().map(|it| it.to_record()).collect(),
             deleted: self.deleted,
+            grows: self.grows,
             leader: self.leader.map_or(-1, |leader| leader.0),
             leader_epoch: self.leader_epoch.0,
             partition_epoch: self.partition_epoch.0,
@@ -247,6 +252,7 @@ impl PartitionRegistration {
         if let Some(deleted) = change.deleted {
             self.deleted = Some(deleted).filter(|deleted| deleted.below > 0);
         }
+        self.grows = change.grows.or(self.grows);
         if let Some(leader) = leader {
             self.leader = leader;
         }

@@ -26,6 +26,9 @@ fn since(record: &Record) -> Level {
         Record::PartitionChange(change) if change.former_members.is_some() || change.deleted.is_some() => {
             Level::ELECTIONS
         }
+        Record::Partition(partition) if partition.grows.is_some() => Level::COPIES,
+        Record::KeptTopic(topic) if topic.partitions.iter().any(|it| it.grows.is_some()) => Level::COPIES,
+        Record::PartitionChange(change) if change.grows.is_some() => Level::COPIES,
         Record::RescuedTopic(topic) if !topic.strangers.is_empty() => Level::RECOVERY,
         Record::KeptTopic(topic) if !topic.returned_ends.is_empty() => Level::RECOVERY,
         Record::SchemaIds(_) => Level::RECOVERY,

@@ -211,7 +211,9 @@ fn partitions(
     let spread = image.topic_by_id(id).map(|topic| topic.spread()).unwrap_or_default();
     let assignments = place(image, spread, epochs.len(), factor, &budget, context)?;
     budget.take(image, &assignments, context.defaults)?;
-    let mut records = partition_records(image, id, first, assignments)?;
+    let present = image.topic_by_id(id).and_then(|topic| topic.partitions.front());
+    let grows = present.map_or(copied.is_default_factor, |partition| partition.grows == Some(true));
+    let mut records = partition_records(image, id, first, assignments, grows)?;
     for (record, source_epoch) in records.iter_mut().zip(epochs) {
         if let Some(Record::Partition(partition)) = &mut record.record {
             (partition.mirrored, partition.leader_epoch) = (true, above(*source_epoch));

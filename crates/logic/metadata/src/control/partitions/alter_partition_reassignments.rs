@@ -148,7 +148,7 @@ fn reassign(
     check_accepted(image, &added)?;
     budget.take_replicas(image, &[added], context.defaults)?;
     let pin = pin_reassigned(image, id, item.replicas.as_ref().map(|target| target.ids.len()));
-    let change = builder.replicas(replicas, adding, removing).build();
+    let change = builder.replicas(replicas, adding, removing).assigned().build();
     Ok(pin.into_iter().chain(change).collect())
 }
 

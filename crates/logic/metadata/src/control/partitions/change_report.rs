@@ -160,7 +160,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         Request::ChangeMirror(_) | Request::RenewMirrorEpochs(_) => "a mirror has changed the partition".to_owned(),
         Request::Balance(_) => "a client has changed a broker's mode, or cancelled moves".to_owned(),
         Request::BalancerStep(_) => "the balancer has changed the replicas".to_owned(),
-        Request::GrowInternalTopics(_) => "the internal topic gets more replicas".to_owned(),
+        Request::GrowTopics(_) => "the topic gets its default number of replicas".to_owned(),
         Request::StoreDeletions(_) => "a client has deleted records".to_owned(),
         // These requests change no existing partition.
         Request::CreateTopics(_)

@@ -29,6 +29,7 @@ use types::{BrokerId, TopicIdPartition};
 pub(crate) use super::eligibility::Liveness;
 use super::eligibility::{Fitness, Membership};
 use super::log_comparison::Choice;
+use crate::control::topics::default_replicas::may_grow;
 use crate::control::{ControlDefaults, is_waiting_for_reports};
 use crate::image::{FormerMember, LeaderRecovery, PartitionRegistration, numbers};
 use crate::levels::Level;
@@ -88,6 +89,7 @@ pub(crate) struct PartitionChangeBuilder<'a> {
     pub(super) allows_unclean: bool,
     unclean: Option<UncleanReplica>,
     deleted: Option<DeletedRecords>,
+    grows: Option<bool>,
     recovered: bool,
     refused: bool,
     isr: Vec<BrokerId>,
@@ -112,6 +114,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             allows_unclean,
             unclean: None,
             deleted: None,
+            grows: None,
             recovered: false,
             refused: false,
             isr: partition.isr.clone(),
@@ -190,6 +193,14 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
+    /// Stores that an operator has chosen the replicas, so that the controller adds none. A move between log directories
+    /// repeats the current replicas, which is no choice.
+    pub(crate) fn assigned(mut self) -> Self {
+        let is_choice = self.replicas != self.partition.replicas || self.removing != self.partition.removing;
+        self.grows = (is_choice && may_grow(self.liveness.image(), self.id)).then_some(false);
+        self
+    }
+
     /// The record for the change; `None` if nothing changes.
     pub(crate) fn build(mut self) -> Option<MetadataRecord> {
         self.complete_reassignment();
@@ -262,6 +273,7 @@ impl<'a> PartitionChangeBuilder<'a> {
                 members: former_members.iter().map(|it| it.to_record()).collect(),
             }),
             deleted: self.deleted,
+            grows: self.grows,
         };
         let changes_something = self.refused
             || change.replicas.is_some()
@@ -270,6 +282,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             || change.last_known_elr.is_some()
             || change.former_members.is_some()
             || change.deleted.is_some()
+            || change.grows.is_some()
             || change.leader.is_some()
             || change.adding.is_some()
             || change.removing.is_some()

@@ -43,6 +43,7 @@ pub(super) fn restored_topics(
                     leader: None,
                     leader_epoch: LeaderEpoch(before.leader_epoch.0.saturating_add(epoch_gap)),
                     mirroring: before.mirroring,
+                    grows: before.grows,
                     undelete_epoch: before.undelete_epoch,
                     ..PartitionRegistration::new(replicas, isr)
                 };

@@ -5,11 +5,14 @@ use types::{BrokerId, TopicIdPartition, TopicName};
 
 use super::cluster::Cluster;
 use super::levels::raise;
-use crate::control::can_grow_internal_topics;
+use crate::control::can_grow_topics;
 use crate::image::numbers;
 use crate::levels::{Level, Release};
 use crate::proto::control_request::Request;
-use crate::proto::{ConfigEntry, CreateTopicItem, GrowInternalTopicsRequest};
+use crate::proto::{
+    AlterPartitionReassignmentsRequest, BrokerIds, ConfigEntry, CreatePartitionsItem, CreatePartitionsRequest,
+    CreateTopicItem, GrowTopicsRequest, ReassignmentItem,
+};
 use crate::setting_features;
 
 const UNSET: usize = 0;
@@ -56,10 +59,10 @@ fn first_partition(cluster: &Cluster, topic: &str) -> TopicIdPartition {
     topic.partitions_with_ids().next().unwrap().0
 }
 
-/// Lets the internal topics grow, and the new replicas catch up. Returns the replicas of the transactions.
+/// Lets the topics grow, and the new replicas catch up. Returns the replicas of the transactions.
 fn grow(cluster: &mut Cluster) -> Vec<i32> {
-    let has_work = can_grow_internal_topics(&cluster.image, &cluster.defaults);
-    cluster.request(Request::GrowInternalTopics(GrowInternalTopicsRequest {}));
+    let has_work = can_grow_topics(&cluster.image, &cluster.defaults);
+    cluster.request(Request::GrowTopics(GrowTopicsRequest {}));
     let id = first_partition(cluster, TRANSACTIONS);
     assert_eq!(cluster.partition(id).is_reassigning(), has_work);
     let replicas = numbers(&cluster.partition(id).replicas);
@@ -145,4 +148,74 @@ fn an_internal_topic_keeps_a_factor_that_a_broker_sets() {
     cluster.topic(TRANSACTIONS, &[1]);
     cluster.start(2, false);
     assert_eq!(grow(&mut cluster), [1]);
+}
+
+/// Lets the topics grow. Returns the number of replicas of each partition of `topic`.
+fn grown(cluster: &mut Cluster, topic: &str) -> Vec<usize> {
+    cluster.request(Request::GrowTopics(GrowTopicsRequest {}));
+    let partitions = cluster.image.topic(topic).unwrap().partitions.iter();
+    partitions.map(|it| it.replicas.len()).collect()
+}
+
+fn reassign(cluster: &mut Cluster, topic: &str, replicas: Option<&[i32]>) {
+    let request = AlterPartitionReassignmentsRequest {
+        partitions: vec![ReassignmentItem {
+            name: topic.to_owned(),
+            partition: 0,
+            replicas: replicas.map(|ids| BrokerIds { ids: ids.to_vec() }),
+        }],
+        ..AlterPartitionReassignmentsRequest::default()
+    };
+    cluster.request(Request::AlterPartitionReassignments(request));
+}
+
+#[test]
+fn a_topic_grows_only_if_the_cluster_has_chosen_its_factor() {
+    let mut cluster = Cluster::with_brokers(1, UNSET);
+    cluster.create(item("default", -1));
+    cluster.create(item("factor", 1));
+    cluster.topic("assigned", &[1]);
+    cluster.defaults.default_replication_factor = Some(1);
+    cluster.create(item("setting", -1));
+    cluster.defaults.default_replication_factor = None;
+    cluster.request(Request::CreatePartitions(CreatePartitionsRequest {
+        topics: vec![CreatePartitionsItem {
+            name: "default".to_owned(),
+            count: 2,
+            ..CreatePartitionsItem::default()
+        }],
+        ..CreatePartitionsRequest::default()
+    }));
+    for id in 2..=4 {
+        cluster.start(id, false);
+    }
+    assert_eq!(grown(&mut cluster, "default"), [3, 3]);
+    for topic in ["factor", "assigned", "setting"] {
+        assert_eq!(grown(&mut cluster, topic), [1], "{topic}");
+    }
+}
+
+#[test]
+fn a_factor_that_is_set_later_limits_the_growth() {
+    let mut cluster = Cluster::with_brokers(1, UNSET);
+    cluster.create(item("t", -1));
+    start_with(&mut cluster, 2, "default.replication.factor=2");
+    cluster.start(3, false);
+    assert_eq!(grown(&mut cluster, "t"), [2]);
+}
+
+#[test]
+fn an_operators_reassignment_or_cancellation_ends_the_growth() {
+    for topic in [item("t", -1), transactions()] {
+        for replicas in [Some(&[1][..]), None] {
+            let mut cluster = Cluster::with_brokers(1, UNSET);
+            cluster.create(topic.clone());
+            // A move between log directories does this.
+            reassign(&mut cluster, &topic.name, Some(&[1]));
+            cluster.start(2, false);
+            assert_eq!(grown(&mut cluster, &topic.name), [2]);
+            reassign(&mut cluster, &topic.name, replicas);
+            assert_eq!(grown(&mut cluster, &topic.name), [1], "{} {replicas:?}", topic.name);
+        }
+    }
 }

@@ -6,6 +6,7 @@ use thiserror::Error;
 use types::{BrokerId, PartitionIndex, TopicId, TopicIdPartition};
 
 use crate::image::{MetadataImage, PartitionRegistration};
+use crate::levels::Level;
 use crate::proto::MetadataRecord;
 
 /// Why a manual assignment is invalid.
@@ -86,6 +87,7 @@ pub(crate) fn partition_records(
     topic_id: TopicId,
     first: i32,
     assignments: Vec<Vec<BrokerId>>,
+    grows: bool,
 ) -> Result<Vec<MetadataRecord>, AssignmentError> {
     let indexes = (first..).map(PartitionIndex);
     let record = |(partition, replicas): (PartitionIndex, Vec<BrokerId>)| {
@@ -101,6 +103,7 @@ pub(crate) fn partition_records(
         let reachable = reachable.min_by_key(|replica| !image.accepts_leaders(*replica));
         let mut registration = PartitionRegistration::new(replicas, isr);
         registration.leader = reachable.or(registration.leader);
+        registration.grows = (grows && image.level() >= Level::COPIES).then_some(true);
         Ok(registration.to_record(TopicIdPartition { topic_id, partition }).into())
     };
     indexes.zip(assignments).map(record).collect()

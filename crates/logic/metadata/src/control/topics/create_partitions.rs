@@ -163,7 +163,8 @@ fn grow(
     } else {
         manual(image, item, added, factor)?
     };
-    let mut records = partition_records(image, topic.id, present, assignments.clone())?;
+    let grows = item.assignments.is_empty() && first.is_some_and(|partition| partition.grows == Some(true));
+    let mut records = partition_records(image, topic.id, present, assignments.clone(), grows)?;
     if !item.assignments.is_empty() {
         records.extend(pin_created(image, topic.id, present..item.count));
     }

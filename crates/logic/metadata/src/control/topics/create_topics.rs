@@ -208,7 +208,8 @@ fn create(
             .iter()
             .map(|(key, value)| config_record(&resource, key, Some(value))),
     );
-    records.extend(partition_records(image, topic_id, 0, assignments)?);
+    let grows = default_replicas::is_default(image, item, context.defaults);
+    records.extend(partition_records(image, topic_id, 0, assignments, grows)?);
     earlier.names.push(item.name.clone());
     if !item.assignments.is_empty() {
         records.extend(pin_created(image, topic_id, 0..partitions));

@@ -1,7 +1,9 @@
 //! The replicas of topics whose replication factor the operator hasn't set.
 //!
-//! Such a topic gets three replicas, or as many as there are brokers. An internal topic is often created while the cluster is still
-//! starting, and holds the state of all groups or transactions. So it grows when more brokers join.
+//! Such a topic gets three replicas, or as many as there are brokers. It may be created while the cluster is still starting, or
+//! while brokers are cordoned. So its partitions grow when more brokers take replicas, until an operator reassigns them.
+//!
+//! A partition of an ordinary topic has a flag for this. Internal topics need none, so those of earlier releases grow too.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +18,8 @@ use crate::broker_settings::{
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, ControlDefaults, Decision};
 use crate::image::{MetadataImage, PartitionRegistration};
-use crate::proto::{CreateTopicItem, GrowInternalTopicsRequest, GrowInternalTopicsResponse, MetadataRecord};
+use crate::levels::Level;
+use crate::proto::{CreateTopicItem, GrowTopicsRequest, GrowTopicsResponse, MetadataRecord};
 use crate::schemas::{SCHEMAS_TOPIC, is_registrys};
 
 /// A topic that brokers create for themselves, with the broker keys for its replicas.
@@ -59,6 +62,25 @@ fn growing_topic(image: &MetadataImage, item: &CreateTopicItem) -> Option<&'stat
     growing_topics(image).find(|topic| item.wait_for_replication && topic.name == item.name)
 }
 
+/// The `default.replication.factor` that the controller or a broker sets.
+fn set_factor(image: &MetadataImage, defaults: &ControlDefaults) -> Option<usize> {
+    let own = defaults.default_replication_factor;
+    own.map(|factor| usize::try_from(factor).unwrap_or(0))
+        .or_else(|| image.setting_of_brokers(DEFAULT_FACTOR))
+}
+
+/// Whether neither the request nor a node's setting decides on the replicas of a new topic.
+pub(super) fn is_default(image: &MetadataImage, item: &CreateTopicItem, defaults: &ControlDefaults) -> bool {
+    item.replication_factor == -1 && item.assignments.is_empty() && set_factor(image, defaults).is_none()
+}
+
+/// Whether an operator's reassignment must be stored, to keep the controller from adding replicas.
+pub(in crate::control) fn may_grow(image: &MetadataImage, id: TopicIdPartition) -> bool {
+    let topic = image.topic_by_id(id.topic_id);
+    let is_internal = topic.is_some_and(|topic| INTERNAL_TOPICS.iter().any(|it| it.name == topic.name.as_str()));
+    image.level() >= Level::COPIES && image.partition(id).is_some_and(|it| it.grows.unwrap_or(is_internal))
+}
+
 /// The replication factor of a new topic. `None` if the request's factor is invalid.
 pub(super) fn replication_factor(
     image: &MetadataImage,
@@ -66,11 +88,10 @@ pub(super) fn replication_factor(
     defaults: &ControlDefaults,
 ) -> Option<usize> {
     let usual = || candidates(image, defaults).count().clamp(1, USUAL_REPLICAS);
-    let factor = match (item.replication_factor, defaults.default_replication_factor) {
+    let factor = match item.replication_factor {
         _ if growing_topic(image, item).is_some() => usual(),
-        (-1, Some(factor)) => usize::try_from(factor).ok()?,
-        (-1, None) => image.setting_of_brokers(DEFAULT_FACTOR).unwrap_or_else(usual),
-        (factor, _) => usize::try_from(factor).ok()?,
+        -1 => set_factor(image, defaults).unwrap_or_else(usual),
+        factor => usize::try_from(factor).ok()?,
     };
     (1..=32_767).contains(&factor).then_some(factor)
 }
@@ -88,39 +109,49 @@ fn targets(image: &MetadataImage, defaults: &ControlDefaults) -> Vec<BrokerId> {
     candidates(image, defaults).filter(is_ready).collect()
 }
 
-/// The partitions of internal topics that lack a replica, and can get one from `targets`.
+/// The partitions that lack a replica and can get one from `targets`, each with the number of replicas that it should have.
 fn short_partitions<'a>(
     image: &'a MetadataImage,
+    defaults: &ControlDefaults,
     targets: &'a [BrokerId],
-) -> impl Iterator<Item = (TopicIdPartition, &'a PartitionRegistration)> {
+) -> impl Iterator<Item = (TopicIdPartition, &'a PartitionRegistration, usize)> + use<'a> {
     // Another registry may have chosen the factor of its topic.
     let own = growing_topics(image).filter(|it| it.name != SCHEMAS_TOPIC || is_registrys(image, it.name));
-    let topics = own.filter_map(|it| image.topic(it.name));
-    let partitions = topics.flat_map(|topic| topic.partitions_with_ids());
-    partitions.map(|(id, it)| (id, &**it)).filter(|(_, it)| {
-        let has_target = targets.iter().any(|target| !it.replicas.contains(target));
-        it.replicas.len() < USUAL_REPLICAS && it.leader.is_some() && !it.is_reassigning() && has_target
+    let internal: Vec<&str> = own.map(|it| it.name).collect();
+    // A factor that was set after a topic's creation limits its growth.
+    let ordinary = set_factor(image, defaults).map_or(USUAL_REPLICAS, |factor| factor.min(USUAL_REPLICAS));
+    let growing = image.topics_by_id().flat_map(move |topic| {
+        let is_internal = internal.contains(&topic.name.as_str());
+        let wanted = if is_internal { USUAL_REPLICAS } else { ordinary };
+        let partitions = topic.partitions_with_ids();
+        partitions.filter_map(move |(id, it)| it.grows.unwrap_or(is_internal).then_some((id, &**it, wanted)))
+    });
+    growing.filter(|(_, it, wanted)| {
+        let has_target = || targets.iter().any(|target| !it.replicas.contains(target));
+        it.replicas.len() < *wanted && it.leader.is_some() && !it.is_reassigning() && has_target()
     })
 }
 
-/// Whether [`grow_internal_topics`] has work.
+/// Whether [`grow_topics`] has work.
 #[must_use]
-pub fn can_grow_internal_topics(image: &MetadataImage, defaults: &ControlDefaults) -> bool {
-    short_partitions(image, &targets(image, defaults)).next().is_some()
+pub fn can_grow_topics(image: &MetadataImage, defaults: &ControlDefaults) -> bool {
+    short_partitions(image, defaults, &targets(image, defaults))
+        .next()
+        .is_some()
 }
 
-/// Starts the reassignments that add replicas to internal topics. They prefer another rack, and then share the work evenly.
-pub(in crate::control) fn grow_internal_topics(
+/// Starts the reassignments that add the missing replicas. They prefer another rack, and then share the work evenly.
+pub(in crate::control) fn grow_topics(
     image: &MetadataImage,
-    _: &GrowInternalTopicsRequest,
+    _: &GrowTopicsRequest,
     context: &ControlContext<'_>,
-) -> Decision<GrowInternalTopicsResponse> {
+) -> Decision<GrowTopicsResponse> {
     let targets = targets(image, context.defaults);
     let rack = |id: &BrokerId| image.broker(*id).and_then(|broker| broker.rack.as_ref());
     let (mut budget, mut given) = (Budget::default(), BTreeMap::<BrokerId, usize>::new());
-    let grow = |(id, partition): (TopicIdPartition, &PartitionRegistration)| -> Option<MetadataRecord> {
+    let grow = |(id, partition, wanted): (TopicIdPartition, &PartitionRegistration, usize)| -> Option<MetadataRecord> {
         let (mut replicas, mut adding) = (partition.replicas.clone(), Vec::new());
-        while replicas.len() < USUAL_REPLICAS {
+        while replicas.len() < wanted {
             let shares_rack = |target: &BrokerId| replicas.iter().any(|replica| rack(replica) == rack(target));
             let others = targets.iter().filter(|target| !replicas.contains(target));
             let Some(&best) = others.min_by_key(|it| (shares_rack(it), given.get(it).copied())) else {
@@ -135,7 +166,9 @@ pub(in crate::control) fn grow_internal_topics(
         builder.replicas(replicas, adding, Vec::new()).build()
     };
     Decision {
-        records: short_partitions(image, &targets).filter_map(grow).collect(),
-        response: GrowInternalTopicsResponse {},
+        records: short_partitions(image, context.defaults, &targets)
+            .filter_map(grow)
+            .collect(),
+        response: GrowTopicsResponse {},
     }
 }

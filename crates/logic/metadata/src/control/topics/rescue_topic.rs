@@ -157,7 +157,7 @@ fn partition_record(
     let replicas = [holders.clone(), broker_ids(&rescued.others)].concat();
     check_replicas(image, &replicas, None)?;
     if holders.is_empty() {
-        return Ok(partition_records(image, topic_id, index, vec![replicas])?);
+        return Ok(partition_records(image, topic_id, index, vec![replicas], false)?);
     }
     let leader_epoch = LeaderEpoch(rescued.last_epoch.max(0).saturating_add(1));
     let registration = PartitionRegistration {

@@ -246,6 +246,7 @@ fn successor_of(
         removing: moving(&before.removing),
         undelete_epoch: leader_epoch,
         deleted: before.deleted,
+        grows: before.grows,
         stop_epoch: if before.mirrored {
             leader_epoch
         } else {
