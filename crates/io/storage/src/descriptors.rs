@@ -254,6 +254,10 @@ impl File for BudgetedFile {
         self.inner.allocate(length)
     }
 
+    fn changed(&self) -> Option<TimestampMs> {
+        self.inner.changed()
+    }
+
     fn set_changed(&self, at: TimestampMs) -> io::Result<()> {
         self.inner.set_changed(at)
     }

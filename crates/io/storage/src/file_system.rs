@@ -135,6 +135,11 @@ pub trait File: Debug + Send + Sync {
         Ok(())
     }
 
+    /// The file's modification time. `None` if it isn't recorded or can't be read.
+    fn changed(&self) -> Option<TimestampMs> {
+        None
+    }
+
     /// The file's length in bytes.
     ///
     /// # Errors

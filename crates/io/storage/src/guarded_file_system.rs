@@ -195,9 +195,19 @@ impl File for GuardedFile {
         self.health.change("allocate in", None, || self.inner.allocate(length))
     }
 
+    fn changed(&self) -> Option<TimestampMs> {
+        self.inner.changed()
+    }
+
     fn set_changed(&self, at: TimestampMs) -> io::Result<()> {
-        self.health
-            .change("set the time in", None, || self.inner.set_changed(at))
+        // Only a file's owner may set its time, so a refusal says nothing about the disk.
+        let set = || match self.inner.set_changed(at) {
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                Err(io::Error::new(io::ErrorKind::Unsupported, error))
+            }
+            set => set,
+        };
+        self.health.change("set the time in", None, set)
     }
 
     fn len(&self) -> io::Result<u64> {

@@ -24,6 +24,8 @@ pub struct CompactionConfig {
 pub struct Retention {
     /// The age of a segment's newest record, in milliseconds.
     pub ms: Option<i64>,
+    /// `ms` spares a segment for this long after its last append.
+    pub grace_ms: Option<i64>,
     /// The size of the segments after the oldest one.
     pub bytes: Option<u64>,
 }
@@ -34,6 +36,12 @@ impl Retention {
     pub fn cutoff(self, now: TimestampMs) -> Option<TimestampMs> {
         let limit = self.ms.filter(|limit| *limit >= 0)?;
         Some(TimestampMs(now.0.saturating_sub(limit)))
+    }
+
+    /// Only segments that were written before this time expire by their timestamps.
+    #[must_use]
+    pub fn written_before(self, now: TimestampMs) -> TimestampMs {
+        TimestampMs(self.grace_ms.map_or(i64::MAX, |grace| now.0.saturating_sub(grace)))
     }
 }
 
@@ -53,6 +61,8 @@ pub struct LogConfig {
     pub index_interval_bytes: u32,
     /// `retention.ms`. `None` is no limit. It applies only if `cleanup.policy` contains `delete`.
     pub retention_ms: Option<i64>,
+    /// `retention_ms` spares a segment for this long after its last append.
+    pub retention_grace_ms: Option<i64>,
     /// `retention.bytes`. `None` is no limit. It applies only if `cleanup.policy` contains `delete`.
     pub retention_bytes: Option<u64>,
     /// Whether `cleanup.policy` contains `delete`.
@@ -80,6 +90,7 @@ impl Default for LogConfig {
             segment_index_bytes: 10 << 20,
             index_interval_bytes: 4096,
             retention_ms: Some(7 * 24 * 3600 * 1000),
+            retention_grace_ms: None,
             retention_bytes: None,
             delete: true,
             compaction: None,
@@ -118,6 +129,7 @@ impl LogConfig {
     pub fn retention(&self) -> Retention {
         Retention {
             ms: self.retention_ms.filter(|_| self.delete),
+            grace_ms: self.retention_grace_ms,
             bytes: self.retention_bytes.filter(|_| self.delete),
         }
     }

@@ -105,6 +105,18 @@ impl File for RealFile {
         }
     }
 
+    fn changed(&self) -> Option<TimestampMs> {
+        let since_epoch = self
+            .0
+            .metadata()
+            .ok()?
+            .modified()
+            .ok()?
+            .duration_since(UNIX_EPOCH)
+            .ok()?;
+        i64::try_from(since_epoch.as_millis()).ok().map(TimestampMs)
+    }
+
     fn set_changed(&self, at: TimestampMs) -> io::Result<()> {
         let since_epoch = Duration::from_millis(u64::try_from(at.0).unwrap_or(0));
         self.0.set_modified(UNIX_EPOCH + since_epoch)

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ::tier::proto::{Manifest, Piece};
+use ::tier::restore::uploaded_before;
 use bucket::BucketError;
 use futures::{StreamExt, stream};
 use metadata::proto::{TierMark, TieredLog};
@@ -42,8 +43,11 @@ impl Tier {
             }
             loaded => loaded?,
         };
-        let cutoff = retention.cutoff(self.replicas.shared().clock.now());
-        log.retained_from = manifest.retained_start(mark, cutoff, retention.bytes).0;
+        let now = self.replicas.shared().clock.now();
+        let uploaded_before = uploaded_before(&self.image(), retention.written_before(now));
+        log.retained_from = manifest
+            .retained_start(mark, retention.cutoff(now), uploaded_before, retention.bytes)
+            .0;
         manifest
             .pieces
             .retain(|piece| piece.end_offset > mark.start_offset && piece.start_offset < mark.tiered_end);

@@ -4,6 +4,8 @@ use crate::defaults::BrokerDefaults;
 
 /// The replicas of a topic whose replication factor isn't set, if the cluster has that many brokers.
 pub const USUAL_REPLICAS: usize = 3;
+/// Retention by time spares records for this long after their append, whatever their timestamps. It is the default retention.
+pub const RETENTION_GRACE_MS: i64 = 7 * 24 * 3_600_000;
 /// The value of `flush.messages` with which no acknowledgement waits for a sync.
 pub(crate) const NEVER: &str = "9223372036854775807";
 
@@ -49,6 +51,12 @@ pub(crate) fn syncs_by_time_only(is_own: impl Fn(&str) -> bool, broker: &BrokerD
     is_set("flush.ms", "log.flush.interval.ms") && !is_set("flush.messages", "log.flush.interval.messages")
 }
 
+/// The grace of a topic with this retention, and with the `message.timestamp.type` that it or the broker sets. A shorter
+/// retention or `CreateTime` is the operator's choice, so only the timestamps count, as in Kafka.
+pub(crate) fn retention_grace_ms(retention_ms: i64, set_type: Option<&str>) -> Option<i64> {
+    (retention_ms >= RETENTION_GRACE_MS && set_type.map(str::trim) != Some("CreateTime")).then_some(RETENTION_GRACE_MS)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -78,6 +86,23 @@ mod tests {
             let (settings, shown) = resolved(own, broker, "flush.messages", 3);
             assert_eq!(settings.flush_messages, expected, "{own} {broker}");
             assert_eq!(shown, expected.unwrap_or(i64::MAX).to_string(), "{own} {broker}");
+        }
+    }
+
+    #[test]
+    fn new_records_are_spared_unless_a_setting_says_otherwise() {
+        for (own, broker, is_spared) in [
+            ("", "", true),
+            ("", "log.retention.hours=168", true),
+            ("retention.ms=9000000000", "log.retention.hours=1", true),
+            ("message.timestamp.type=LogAppendTime", "", true),
+            ("retention.ms=604799999", "", false),
+            ("", "log.retention.hours=167", false),
+            ("message.timestamp.type=CreateTime", "", false),
+            ("", "log.message.timestamp.type=CreateTime", false),
+        ] {
+            let (settings, _) = resolved(own, broker, "retention.ms", 3);
+            assert_eq!(settings.retention_grace_ms.is_some(), is_spared, "{own} {broker}");
         }
     }
 

@@ -5,7 +5,7 @@
 //! replaces it. So a single bad value never takes a partition offline.
 
 use crate::defaults::BrokerDefaults;
-use crate::durability::{MinIsr, syncs_by_time_only};
+use crate::durability::{MinIsr, retention_grace_ms, syncs_by_time_only};
 use crate::error::ConfigError;
 use crate::sources::properties::Properties;
 use crate::throttled_replicas::ThrottledReplicas;
@@ -106,6 +106,8 @@ pub struct TopicSettings {
     pub index_interval_bytes: u64,
     /// Segments older than this are deleted; `None` means no limit.
     pub retention_ms: Option<i64>,
+    /// `retention_ms` spares a segment for this long after its last append.
+    pub retention_grace_ms: Option<i64>,
     /// Above this size of a partition, its oldest segments are deleted; `None` means no limit.
     pub retention_bytes: Option<u64>,
     /// Whether old segments are deleted, compacted, both or neither.
@@ -192,6 +194,9 @@ impl Resolver<'_> {
         // The controller can't see a broker's own default. Compaction would remove tombstones of tiered records.
         cleanup_policy.compact &= !tier.enabled;
         let by_time_only = syncs_by_time_only(|key| self.valid_own(key).is_some(), self.broker);
+        let set_type = self
+            .valid_own("message.timestamp.type")
+            .or_else(|| self.broker.get("log.message.timestamp.type"));
         TopicSettings {
             segment_bytes: self
                 .overrides
@@ -206,6 +211,7 @@ impl Resolver<'_> {
             segment_index_bytes: self.unsigned("segment.index.bytes"),
             index_interval_bytes: self.unsigned("index.interval.bytes"),
             retention_ms: Some(self.long("retention.ms")).filter(|limit| *limit >= 0),
+            retention_grace_ms: retention_grace_ms(self.long("retention.ms"), set_type),
             retention_bytes: u64::try_from(self.long("retention.bytes")).ok(),
             cleanup_policy,
             max_message_bytes: u32::try_from(self.unsigned("max.message.bytes")).unwrap_or(u32::MAX),

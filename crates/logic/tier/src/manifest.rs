@@ -85,10 +85,16 @@ impl Manifest {
     }
 
     /// The log start offset after retention has deleted tiered pieces (TIER-3). Pieces go if all their records are older
-    /// than `before`, or if the others have at least `bytes_max`. The caller subtracts the local bytes above the tier from
-    /// `retention.bytes`, so that nothing counts twice.
+    /// than `before` and were uploaded before `uploaded_before`, or if the others have at least `bytes_max`. The caller
+    /// subtracts the local bytes above the tier from `retention.bytes`, so that nothing counts twice.
     #[must_use]
-    pub fn retained_start(&self, mark: &TierMark, before: Option<TimestampMs>, bytes_max: Option<u64>) -> Offset {
+    pub fn retained_start(
+        &self,
+        mark: &TierMark,
+        before: Option<TimestampMs>,
+        uploaded_before: TimestampMs,
+        bytes_max: Option<u64>,
+    ) -> Offset {
         let is_tiered = |piece: &&Piece| piece.end_offset > mark.start_offset && piece.end_offset <= mark.tiered_end;
         let pieces = self.pieces.iter().filter(is_tiered);
         let mut left: u64 = pieces.clone().map(|piece| piece.size_bytes).sum();
@@ -99,7 +105,8 @@ impl Manifest {
             } else {
                 piece.max_timestamp
             };
-            before.is_some_and(|time| newest < time.0) || bytes_max.is_some_and(|limit| left >= limit)
+            let is_old = piece.uploaded_ms < uploaded_before.0 && before.is_some_and(|time| newest < time.0);
+            is_old || bytes_max.is_some_and(|limit| left >= limit)
         });
         Offset(expired.last().map_or(mark.start_offset, |piece| piece.end_offset))
     }

@@ -6,6 +6,7 @@
 //! Nothing marks a test copy. So a restored cluster replaces its ancestor only if it has taken over its addresses.
 
 use config::{RestoreChoice, RestoreOptions};
+use metadata::MetadataImage;
 use thiserror::Error;
 use types::{Check, TimestampMs};
 
@@ -98,6 +99,17 @@ impl Lineage {
 #[must_use]
 pub fn began(generation: &str) -> Option<TimestampMs> {
     generation.split_once('-')?.0.parse().ok().map(TimestampMs)
+}
+
+/// The time before which a piece must have been uploaded to expire, if local records must have been written before
+/// `written_before`. A restore counts as a write of the pieces, as it does for the records that it downloads.
+#[must_use]
+pub fn uploaded_before(image: &MetadataImage, written_before: TimestampMs) -> TimestampMs {
+    let restored = image.bucket().filter(|state| state.restore.is_some());
+    match restored.and_then(|state| began(&state.generation)) {
+        Some(restored_at) if restored_at >= written_before => TimestampMs(i64::MIN),
+        Some(_) | None => written_before,
+    }
 }
 
 /// The hosts and ports that one broker advertises, as one text.

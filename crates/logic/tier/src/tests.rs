@@ -71,8 +71,11 @@ fn a_cut_manifest_keeps_the_epochs_of_its_pieces() {
 
 #[test]
 fn retention_deletes_whole_pieces_oldest_first_and_leaves_the_limit() {
-    let start =
-        |mark: &TierMark, before: Option<i64>, bytes| manifest().retained_start(mark, before.map(TimestampMs), bytes).0;
+    let start = |mark: &TierMark, before: Option<i64>, bytes| {
+        manifest()
+            .retained_start(mark, before.map(TimestampMs), TimestampMs(i64::MAX), bytes)
+            .0
+    };
     assert_eq!(start(&tiered(), None, None), 0);
     assert_eq!(start(&tiered(), Some(1_010), None), 10);
     assert_eq!(start(&tiered(), None, Some(201)), 10);
@@ -83,6 +86,27 @@ fn retention_deletes_whole_pieces_oldest_first_and_leaves_the_limit() {
         ..tiered()
     };
     assert_eq!(start(&partly, Some(9_000), Some(0)), 20);
+}
+
+#[test]
+fn retention_spares_pieces_after_their_upload_and_after_a_restore() {
+    let mut manifest = manifest();
+    manifest.pieces[1].uploaded_ms = 5_000;
+    let start = |image: &metadata::MetadataImage, written_before| {
+        let uploaded_before = crate::restore::uploaded_before(image, TimestampMs(written_before));
+        manifest
+            .retained_start(&tiered(), Some(TimestampMs(1_015)), uploaded_before, None)
+            .0
+    };
+    let mut image = metadata::MetadataImage::new();
+    assert_eq!([5_000, 5_001].map(|time| start(&image, time)), [10, 20]);
+    let restored = metadata::proto::BucketState {
+        generation: "7000-0c852b4f".to_owned(),
+        ancestors: Vec::new(),
+        restore: Some(metadata::proto::Restore::default()),
+    };
+    image.replay(&restored.into()).unwrap();
+    assert_eq!([7_000, 7_001].map(|time| start(&image, time)), [0, 20]);
 }
 
 #[test]

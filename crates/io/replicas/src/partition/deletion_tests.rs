@@ -76,8 +76,33 @@ async fn keeps_records_without_controller(old: fn(&mut LogConfig)) -> bool {
     kept
 }
 
+/// What `retention.ms=1000` resolves to.
+fn short_retention(log: &mut LogConfig) {
+    (log.retention_ms, log.retention_grace_ms) = (Some(1_000), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_default_retention_keeps_a_new_record_with_an_old_timestamp() {
+    let lone = LoneReplicas::on_disk(
+        &["a"],
+        &["/one"],
+        Arc::new(MemoryFileSystem::new()),
+        BlockingPool::Inline,
+    )
+    .await;
+    let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+    let batch = BatchBuilder::new().with(NewRecord::new(TimestampMs(1), "k", "v"));
+    let batch = Batch::parse(&batch.finish().unwrap()).unwrap();
+    partition.append(batch, Acks::All, None).unwrap();
+    with_controller(&lone, 400).await;
+    assert_eq!(log_start(&partition), 0);
+    configure(&partition, short_retention);
+    with_controller(&lone, 400).await;
+    assert_eq!(log_start(&partition), 1);
+}
+
 const OLD_SETTINGS: [fn(&mut LogConfig); 3] = [
-    |log| log.retention_ms = Some(1_000),
+    short_retention,
     |log| log.retention_bytes = Some(1),
     |log| {
         log.compaction = Some(CompactionConfig {
@@ -149,10 +174,7 @@ async fn while_the_time_is_in_doubt_only_limits_without_an_age_apply() {
 
 #[tokio::test(start_paused = true)]
 async fn retention_ignores_what_happened_after_the_confirmed_moment() {
-    let limits: [fn(&mut LogConfig); 2] = [
-        |log| log.retention_ms = Some(1_000),
-        |log| log.retention_bytes = Some(0),
-    ];
+    let limits: [fn(&mut LogConfig); 2] = [short_retention, |log| log.retention_bytes = Some(0)];
     for limit in limits {
         let (_disk, lone, partition) = leader().await;
         configure(&partition, |log| log.segment_bytes = 1);
@@ -169,7 +191,7 @@ async fn retention_ignores_what_happened_after_the_confirmed_moment() {
 #[tokio::test(start_paused = true)]
 async fn after_a_pause_only_a_full_disk_gets_what_was_due_before() {
     let (_disk, lone, partition) = leader().await;
-    configure(&partition, |log| log.retention_ms = Some(1_000));
+    configure(&partition, short_retention);
     partition.note_retention_point();
     lone.shared.confirmation.confirm(Instant::now());
     advance(SECOND * 4).await;
@@ -306,7 +328,7 @@ async fn a_follower_acknowledges_a_log_start_once_it_is_checkpointed() {
     };
     partition.begin_turn(&turn);
     assert!(partition.begin_follow(&turn, FollowId(10), &acks).is_some());
-    configure(&partition, |log| log.retention_ms = Some(1_000));
+    configure(&partition, short_retention);
     partition.note_retention_point();
     lone.shared.confirmation.confirm(Instant::now());
     partition.apply_retention().unwrap();

@@ -247,8 +247,14 @@ impl Partition {
         }
         let is_following =
             |state: &State| matches!(&state.role, Role::Follower(follower) if follower.check_follow(follow_id).is_ok());
+        let earlier = state.log.last_append_at(log_end);
         match self.write_batches(&batches, now, state, is_following)? {
             Written::Done(mut state) => {
+                if push.appended_ms > 0 {
+                    state
+                        .log
+                        .backdate_append(log_end, earlier, TimestampMs(push.appended_ms));
+                }
                 if !self.shared.rack_aware_reads {
                     // No consumer is sent here. Cached batches would keep the stream from reusing its buffer, and use
                     // the budget of the leaders' caches.
@@ -415,6 +421,23 @@ mod tests {
         // Compaction on the leader leaves gaps between batches.
         let written = partition.on_push(follow_id, &push_at(&[0, 5])).unwrap();
         assert_eq!(written.log_end, Offset(6));
+    }
+
+    #[tokio::test]
+    async fn a_follower_that_catches_up_takes_the_leaders_time_of_the_append() {
+        let ((_lone, partition), follow_id) = (follower().await, FollowId(10));
+        let acks = Arc::new(AckQueue::default());
+        partition
+            .begin_follow(&turn_of(&partition, 1), follow_id, &acks)
+            .unwrap();
+        let push = Push {
+            appended_ms: 5_000,
+            ..push_at(&[0])
+        };
+        partition.on_push(follow_id, &push).unwrap();
+        assert_eq!(partition.lock().log.last_append_at(Offset(0)), TimestampMs(5_000));
+        partition.on_push(follow_id, &push_at(&[1])).unwrap();
+        assert!(partition.lock().log.last_append_at(Offset(0)) > TimestampMs(5_000));
     }
 
     #[tokio::test]

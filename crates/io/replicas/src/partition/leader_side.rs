@@ -309,6 +309,10 @@ impl Partition {
                 Ok(CachedRead::Found(read)) if !read.is_empty() => {
                     slot.next_offset = read.next_offset;
                     slot.in_flight.push_back((read.next_offset, read.size_bytes));
+                    // A follower in the ISR appends at about the same time as the leader.
+                    if slot.next_offset <= high_watermark {
+                        push.appended_ms = state.log.last_append_at(slot.next_offset.plus(-1)).0;
+                    }
                     push.records = read.into_bytes();
                     push.near = state.log.bytes_from(slot.next_offset) <= TAIL_BYTES;
                 }

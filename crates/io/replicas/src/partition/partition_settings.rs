@@ -57,6 +57,7 @@ pub(crate) fn resolve(overrides: &metadata::ConfigMap, defaults: &config::Broker
             segment_index_bytes: u32::try_from(topic.segment_index_bytes).unwrap_or(u32::MAX),
             index_interval_bytes: u32::try_from(topic.index_interval_bytes).unwrap_or(u32::MAX),
             retention_ms: topic.retention_ms,
+            retention_grace_ms: topic.retention_grace_ms,
             retention_bytes: topic.retention_bytes,
             delete: policy.delete,
             compaction: policy.compact.then(|| CompactionConfig {

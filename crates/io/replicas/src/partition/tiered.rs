@@ -151,6 +151,7 @@ impl Partition {
         let (now, settings) = (self.shared.steady.now(), self.settings().tier);
         let lag = Retention {
             ms: settings.copy_lag_ms,
+            grace_ms: None,
             bytes: settings.copy_lag_bytes,
         };
         let has_lag = !self.shared.copies && lag != Retention::default() && lag.ms != Some(0) && lag.bytes != Some(0);

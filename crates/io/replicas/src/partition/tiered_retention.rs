@@ -7,6 +7,7 @@ use metadata::proto::TierMark;
 use storage::{LogError, Retention};
 use tier::proto::Manifest;
 use tier::replica::{drop_limit, droppable_end};
+use tier::restore::uploaded_before;
 use types::Offset;
 
 use super::partition::{Partition, State};
@@ -21,6 +22,8 @@ impl Partition {
         let settings = self.settings().tier;
         let expired = self.expired_end(Retention {
             ms: settings.local_retention_ms.filter(|_| settings.enabled),
+            // The bucket keeps what is dropped here.
+            grace_ms: None,
             bytes: settings.local_retention_bytes.filter(|_| settings.enabled),
         })?;
         let _writer = self.writer_or_offline()?;
@@ -88,7 +91,9 @@ impl Partition {
                     .find(|base| base.0 >= mark.tiered_end)
                     .map_or(0, |base| state.log.bytes_from(base));
                 let bytes_max = limits.bytes.map(|limit| limit.saturating_sub(above));
-                manifest.retained_start(mark, limits.cutoff(self.shared.clock.time().agreed), bytes_max)
+                let now = self.shared.clock.time().agreed;
+                let uploaded_before = uploaded_before(&self.shared.image.load(), limits.written_before(now));
+                manifest.retained_start(mark, limits.cutoff(now), uploaded_before, bytes_max)
             }
             None => local,
         };

@@ -221,6 +221,7 @@ async fn retention_spares_an_open_transaction() {
     };
     let mut settings = (*leader.partition.settings()).clone();
     Arc::make_mut(&mut settings.log).segment_bytes = 1;
+    Arc::make_mut(&mut settings.log).retention_grace_ms = None;
     leader.partition.apply_settings(settings);
     // The records are from 1970.
     leader.send(0, 0).unwrap();

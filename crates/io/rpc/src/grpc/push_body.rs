@@ -164,6 +164,7 @@ mod tests {
             log_start_offset: 0,
             leader_log_end: -1,
             near: at % 2 == 0,
+            appended_ms: at as i64,
         };
         let pushes = lengths.iter().enumerate().map(push).collect();
         LeaderToFollower {

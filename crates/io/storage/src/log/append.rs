@@ -19,7 +19,7 @@ use bytes::Bytes;
 use records::BatchHeader;
 use types::{Offset, TimestampMs};
 
-use crate::file_age::keep_young;
+use crate::file_age::{set_age, set_age_of};
 use crate::file_names::CHECKSUMS;
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log::Log;
@@ -60,8 +60,8 @@ impl PendingAppend {
             }
         };
         write_batches(&**file, self.position, &self.batches).during("write", &self.path)?;
-        if lacks_timestamps(&self.headers) {
-            keep_young(&*self.file_system, &self.path, self.now);
+        if needs_file_age(&self.headers, self.now) {
+            set_age_of(&**file, self.now);
         }
         if !file.may_stay_open() {
             if !self.is_journaled {
@@ -73,8 +73,11 @@ impl PendingAppend {
     }
 }
 
-fn lacks_timestamps(headers: &[BatchHeader]) -> bool {
-    headers.iter().any(|header| header.largest_timestamp().0 < 0)
+/// Whether a batch has no timestamp or an old one, so that only the file's time keeps it after a restart (RET-4).
+fn needs_file_age(headers: &[BatchHeader], now: TimestampMs) -> bool {
+    const LATE_MS: i64 = 60_000;
+    let recent = now.0.saturating_sub(LATE_MS).max(0);
+    headers.iter().any(|header| header.largest_timestamp().0 < recent)
 }
 
 /// The result of [`Log::begin_append`].
@@ -218,8 +221,13 @@ impl Log {
                 self.replace_empty_active(first.base_offset, now)?;
             }
             self.write_group(batches)?;
-            if lacks_timestamps(headers) {
-                keep_young(self.files.fs(), self.segments.active().path(), now);
+            if let Some(file) = self
+                .segments
+                .active()
+                .opened_file()
+                .filter(|_| needs_file_age(headers, now))
+            {
+                set_age_of(&**file, now);
             }
             self.note_batches(headers, batches, now)?;
             start += count;
@@ -334,6 +342,9 @@ impl Log {
         self.sync_closed_unsynced()?;
         self.bypass_next();
         let active = self.segments.active_mut();
+        // A time from a clock that was ahead would hold up retention.
+        active.last_append = active.last_append.min(now);
+        set_age(self.files.fs(), active.path(), active.last_append);
         active.write_indexes(self.files.fs())?;
         if let Some(checksums) = active.checksums() {
             checksums.write(self.files.fs(), &self.files.path(active.base_offset, CHECKSUMS))?;

@@ -8,6 +8,7 @@ use journal::Tail;
 use records::BatchHeader;
 use types::{Offset, TopicId};
 
+use crate::file_age::set_age;
 use crate::file_names::{LOG, PARTITION_METADATA, parse_segment_file, segment_file};
 use crate::file_system::{FileSystem, OpenMode};
 use crate::journal::{JournalLink, LogTail};
@@ -86,6 +87,10 @@ impl Log {
         if self.log_end_offset > found_end {
             tracing::debug!(directory = %self.directory().display(), from = %found_end, to = %self.log_end_offset,
                 "restored records from the journal");
+            // The power cut has also taken the file's time of these appends (RET-4).
+            let active = self.segments.active_mut();
+            active.last_append = active.last_append.max(input.now);
+            set_age(self.files.fs(), active.path(), active.last_append);
             if input.kept_writes || found_end < input.recovery_point {
                 // Something has shortened the log, and may have taken more than the journal had.
                 self.note_incomplete(None)?;

@@ -16,7 +16,7 @@
 use records::{BATCH_HEADER_BYTES, BatchHeader};
 use types::{LeaderEpoch, Offset};
 
-use crate::file_age::keep_young;
+use crate::file_age::set_age;
 use crate::file_names::LOG;
 use crate::log::Log;
 use crate::log::damage::keep_bytes;
@@ -185,7 +185,7 @@ impl Log {
             }
             let may_have_written = !intact || input.distrusts_cache || self.damage.has_gaps;
             if let Some(changed) = changed.filter(|_| may_have_written) {
-                keep_young(self.files.fs(), &path, changed);
+                set_age(self.files.fs(), &path, changed);
             }
             if !intact {
                 self.remove_segments(bases.get(at + 1..).unwrap_or_default())?;

@@ -24,7 +24,7 @@ use types::{Offset, TopicId};
 
 use crate::atomic_file::{ignore_not_found, write_file_atomically};
 use crate::checked_copy::write_with_copy;
-use crate::file_age::{changed, keep_young};
+use crate::file_age::{changed, set_age};
 use crate::file_names::{
     ACTIVE_CHECKSUMS, DAMAGED_BYTES, DAMAGED_SEGMENTS, DERIVED, GAPS, LEADER_EPOCH_CHECKPOINT, LEFT, LOG, LOST_BELOW,
     PARTITION_METADATA, REMOVAL_HORIZON, SNAPSHOT, parse_segment_file,
@@ -314,7 +314,7 @@ impl LogCopy {
     /// Copies the indexes of a closed segment whose `.log` is copied.
     fn complete_segment(&self, base_offset: Offset) -> Result<(), LogError> {
         if let Some(time) = changed(self.from.fs(), &self.from.path(base_offset, LOG)) {
-            keep_young(self.to.fs(), &self.to.path(base_offset, LOG), time);
+            set_age(self.to.fs(), &self.to.path(base_offset, LOG), time);
         }
         for suffix in DERIVED {
             let path = self.from.path(base_offset, suffix);

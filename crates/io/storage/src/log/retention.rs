@@ -7,6 +7,8 @@
 //! - RET-3: the log start offset rises at once, but one call renames at most `STEP_SEGMENTS` segments, because appends
 //!   wait for it. The others stay whole below the log start offset, as they can after a power cut. The caller deletes
 //!   them in further steps with [`Log::delete_below_start`].
+//! - RET-4: a segment within the grace period after its last append doesn't expire, because a producer may have given its
+//!   records old timestamps. A follower takes over the leader's time of the append, so a copy doesn't restart the period.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -163,6 +165,23 @@ impl Log {
         self.closed_below_start() > 0
     }
 
+    /// The time of the last append to the segment that has `offset` (RET-4).
+    #[must_use]
+    pub fn last_append_at(&self, offset: Offset) -> TimestampMs {
+        let closed = self.segments.closed_with(offset);
+        closed.map_or(self.segments.active().last_append, |(segment, _)| segment.last_append)
+    }
+
+    /// Notes that the batches from `first` on, which were just appended, are copies of batches that were appended at `time`
+    /// (RET-4). `earlier` is what [`Log::last_append_at`] has returned for the log end before the append.
+    pub fn backdate_append(&mut self, first: Offset, earlier: TimestampMs, time: TimestampMs) {
+        let active = self.segments.active_mut();
+        let has_earlier = active.base_offset < first;
+        active.last_append = active
+            .last_append
+            .min(if has_earlier { time.max(earlier) } else { time });
+    }
+
     fn closed_below_start(&self) -> usize {
         self.segments.closed_below(self.log_start_offset)
     }
@@ -177,20 +196,21 @@ impl Log {
         let size = self.segments.bytes_of_oldest(closed_then)
             + active_then.map_or(0, |(size_bytes, _)| size_bytes.min(point.active_bytes));
         let mut excess = limits.bytes.map_or(0, |limit| size.saturating_sub(limit));
-        let retired_before = limits.cutoff(now);
+        let (retired_before, written_before) = (limits.cutoff(now), limits.written_before(now));
         let closed = self.segments.closed();
         for (at, segment) in closed.iter().enumerate() {
             let end = self.segments.end_of_closed(at);
             let below_start = end <= self.log_start_offset;
             let by_size = excess > 0 && segment.size_bytes <= excess;
-            let by_time = retired_before.is_some_and(|time| segment.is_older(time) == Some(true));
+            let by_time = segment.last_append < written_before
+                && retired_before.is_some_and(|time| segment.is_older(time) == Some(true));
             if end > high_watermark || !(below_start || by_size || by_time) {
                 return at;
             }
             excess = excess.saturating_sub(segment.size_bytes);
         }
         let active = self.segments.active();
-        let by_time = retired_before.is_some_and(|time| active.newest() < time);
+        let by_time = active.last_append < written_before && retired_before.is_some_and(|time| active.newest() < time);
         let by_size = excess > 0 && active.size_bytes <= excess;
         let with_active = active.size_bytes > 0 && high_watermark >= self.log_end_offset && (by_time || by_size);
         closed.len() + usize::from(with_active)

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use types::{Offset, TimestampMs};
 
 use crate::checked_copy::write_with_copy;
-use crate::file_age::keep_young;
+use crate::file_age::set_age;
 use crate::file_names::{CHECKSUMS, INDEX, LEADER_EPOCH_CHECKPOINT, LOG, TIME_INDEX};
 use crate::file_system::OpenMode;
 use crate::log::Log;
@@ -141,7 +141,7 @@ impl Log {
         let log_end_offset = kept.log_end_offset;
         self.rebuild_active(base_offset..log_end_offset, checksums, created)?;
         self.segments.active_mut().last_append = last_append;
-        keep_young(self.files.fs(), self.segments.active().path(), last_append);
+        set_age(self.files.fs(), self.segments.active().path(), last_append);
 
         let recovery_point = self.recovery_point();
         self.durability.set_recovery_point(recovery_point.min(log_end_offset));

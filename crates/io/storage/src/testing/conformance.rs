@@ -75,6 +75,7 @@ pub fn file_system_conformance(fs: &dyn FileSystem, root: &Path) {
     file.set_changed(TimestampMs(5_000)).expect("set_changed");
     let stat = fs.file_stat(&path).expect("file_stat");
     assert_eq!((stat.size_bytes, stat.changed), (9, Some(TimestampMs(5_000))));
+    assert_eq!(file.changed(), stat.changed);
     file.sync_data().expect("sync");
     let aside = fs.open(&root.join("aside"), OpenMode::CREATE).expect("create");
     aside.allocate(1 << 16).expect("allocate");

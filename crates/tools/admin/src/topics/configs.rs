@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
+use metadata::levels::Level;
 use wire::messages::DescribeConfigsRequest;
 
 use super::description::TopicDescription;
+use crate::cluster::Versions;
 use crate::configs::ResourceType;
 use crate::connection::Cluster;
 use crate::error_advice::accepted;
@@ -66,6 +68,22 @@ pub async fn effective_configs(cluster: &mut Cluster, topic: &TopicDescription) 
     Ok(configs
         .filter_map(|it| Some((it.name.to_string(), it.value?.to_string())))
         .collect())
+}
+
+/// Whether the cluster is known to keep a topic's new records whatever their timestamps, given a long enough retention.
+/// Apache Kafka and releases before 0.6 don't. `topic` is `None` if it doesn't exist yet.
+pub async fn has_retention_grace(cluster: &mut Cluster, topic: Option<&TopicDescription>) -> bool {
+    const DEFAULT_CONFIG: i8 = 5;
+    let versions = Versions::ask_one(cluster).await.ok().flatten();
+    if !versions.is_some_and(|it| it.newest_level >= Level::COPIES.0 && it.waiting_for.is_empty()) {
+        return false;
+    }
+    let Some(topic) = topic else { return true };
+    let request = configs_request(std::slice::from_ref(topic), Some(&["message.timestamp.type"]));
+    cluster.call(&request).await.is_ok_and(|response| {
+        let mut configs = response.results.iter().flat_map(|result| &result.configs);
+        configs.any(|config| config.config_source == DEFAULT_CONFIG)
+    })
 }
 
 /// A request for the configurations `keys` of each topic, or for all its configurations.

@@ -17,7 +17,7 @@ mod survival;
 mod undeletion;
 
 pub use changes::{add_partitions, creatable_topic, create_topic, delete_topics};
-pub use configs::{MIN_ISR, TopicValues, effective_configs, min_isr_of, min_isrs_in};
+pub use configs::{MIN_ISR, TopicValues, effective_configs, has_retention_grace, min_isr_of, min_isrs_in};
 pub use deletion::{Deletion, check_room};
 pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics, topics_in};
 pub use emptying::{Emptied, Emptying};

@@ -47,6 +47,11 @@ pub(super) struct Record {
 }
 
 impl Input {
+    /// Whether a line can give its record a timestamp.
+    pub(super) fn has_timestamps(&self) -> bool {
+        matches!(self.input, InputFormat::Json)
+    }
+
     /// Refuses options that contradict each other. Returns a warning if the separator looks like a key.
     pub(super) fn check(&self, has_arguments: bool) -> Result<Option<String>> {
         let is_json = self.input == InputFormat::Json;

@@ -96,7 +96,7 @@ impl ProduceArgs {
         }
         self.connection.take_security(&mut self.properties)?;
         let mut cluster = runtime.block_on(self.connection.connect())?;
-        self.rules = runtime.block_on(TopicRules::ask(&mut cluster, &self.topic))?;
+        self.rules = runtime.block_on(TopicRules::ask(&mut cluster, &self.topic, self.input.has_timestamps()))?;
         drop(cluster);
         runtime.block_on(self.encoding.start(&self.connection, &self.topic))?;
         let context = Deliveries::new(self.verbose);

@@ -6,7 +6,7 @@ use std::sync::Once;
 use admin::connection::{Cluster, Connection};
 use admin::error_advice::is_refused_with;
 use admin::mirrors::mirrors_by_topic;
-use admin::topics::{describe_one, effective_configs};
+use admin::topics::{describe_one, effective_configs, has_retention_grace};
 use admin::transactions::now_ms;
 use admin::words::utc_text;
 use anyhow::{Result, bail, ensure};
@@ -22,7 +22,8 @@ const DEFAULT_BYTES: i64 = 1_000_000;
 const BYTES_MAX: i64 = 1_000_000_000;
 /// The limit if the topic's is unknown. A broker closes the connection for a request of over 100 MiB.
 const UNKNOWN_BYTES: i64 = 100_000_000;
-/// What a topic that the first record creates is assumed to get.
+/// What a topic that the first record creates is assumed to get. With this retention or a longer one, Klamm keeps new records
+/// whatever their timestamps.
 const DEFAULT_RETENTION_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
 const GIVE_KEYS: &str = "give -k SEPARATOR or --fixed-key KEY, or the field key in JSON";
 
@@ -34,23 +35,31 @@ pub(super) struct TopicRules {
     bytes_max: Option<i64>,
     /// The retention deletes records with an earlier timestamp.
     kept_since: Option<i64>,
+    /// Such records stay for seven days after they are written.
+    has_grace: bool,
 }
 
 impl TopicRules {
     /// Reads the topic's settings, and says if there is no such topic.
-    pub(super) async fn ask(cluster: &mut Cluster, name: &str) -> Result<Self> {
+    pub(super) async fn ask(cluster: &mut Cluster, name: &str, has_timestamps: bool) -> Result<Self> {
+        let now = now_ms()?;
         match describe_one(cluster, name).await {
-            Ok(topic) => Ok(Self::of(
-                &effective_configs(cluster, &topic).await.unwrap_or_default(),
-                now_ms()?,
-            )),
+            Ok(topic) => {
+                let mut rules = Self::of(&effective_configs(cluster, &topic).await.unwrap_or_default(), now);
+                let is_long = rules
+                    .kept_since
+                    .is_some_and(|since| now - since >= DEFAULT_RETENTION_MS);
+                rules.has_grace = has_timestamps && is_long && has_retention_grace(cluster, Some(&topic)).await;
+                Ok(rules)
+            }
             Err(error) => {
                 if is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) {
                     note(&format!(
                         "note: topic {name} is new: the first record creates it, if the cluster allows that"
                     ));
                     return Ok(Self {
-                        kept_since: Some(now_ms()? - DEFAULT_RETENTION_MS),
+                        kept_since: Some(now - DEFAULT_RETENTION_MS),
+                        has_grace: has_timestamps && has_retention_grace(cluster, None).await,
                         ..Self::default()
                     });
                 }
@@ -71,6 +80,7 @@ impl TopicRules {
             kept_since: number("retention.ms")
                 .filter(|ms| expires && *ms >= 0)
                 .map(|ms| now - ms),
+            has_grace: false,
         }
     }
 
@@ -102,7 +112,10 @@ impl TopicRules {
         if let Some(why) = time.doubt.as_ref().filter(|_| is_expired) {
             bail!("timestamp: {why}");
         }
-        if is_expired {
+        if is_expired && self.has_grace {
+            static NOTE: Once = Once::new();
+            NOTE.call_once(|| note("note: records that are older than the topic's retention stay for seven days"));
+        } else if is_expired {
             let (retention, advice) = if self.is_visible {
                 ("the topic's retention", "give the topic a longer retention.ms")
             } else {

@@ -115,6 +115,22 @@ fn one_sync_makes_many_new_logs_durable_although_few_may_keep_a_file_open() {
 }
 
 #[test]
+fn replayed_records_count_as_appended_at_the_start() {
+    let (disk, process, mut logs) = started(1, 5);
+    disk.set_clock(NOW);
+    append_one(&mut logs[0]);
+    process.commit(&logs);
+    disk.power_cut(1);
+    let input = OpenInput {
+        now: NOW.plus_ms(60_000),
+        ..unclean(Offset::ZERO)
+    };
+    let log = Process::start(&disk, 5).unwrap().open(0, input).unwrap();
+    assert_eq!(log.log_end_offset(), Offset(1));
+    assert_eq!(log.last_append_at(Offset::ZERO), NOW.plus_ms(60_000));
+}
+
+#[test]
 fn a_write_back_that_failed_while_the_file_was_closed_takes_the_directory_offline() {
     let (disk, process, mut logs) = started(1, 0);
     append_one(&mut logs[0]);

@@ -157,6 +157,49 @@ fn old_records_that_were_appended_late_expire_by_their_timestamps() {
     assert!(retire(&mut log, 10 * HOUR + 1) > 3);
 }
 
+fn with_grace(config: LogConfig) -> LogConfig {
+    LogConfig {
+        retention_ms: Some(HOUR),
+        retention_grace_ms: Some(HOUR),
+        ..config
+    }
+}
+
+#[test]
+fn old_records_stay_for_the_grace_period_whatever_the_machines_clock() {
+    for config in [LogConfig::default(), small_segments()].map(with_grace) {
+        for (machine, restarted) in [(10, false), (10, true), (1, true), (99, true)] {
+            let disk = MemoryFileSystem::new();
+            let mut log = open(&disk, &config, unclean(Offset(0)));
+            disk.set_clock(TimestampMs(machine * HOUR));
+            for at in 0..12 {
+                log.append(&[batch(at, 1, 1, 300, at)], TimestampMs(10 * HOUR)).unwrap();
+            }
+            if restarted {
+                log = reopened(log, &disk, &config, 10 * HOUR);
+            }
+            assert_eq!(retire(&mut log, 11 * HOUR), 0, "{machine} {restarted}");
+            retire(&mut log, 11 * HOUR + 1);
+            assert_eq!(log.log_start_offset(), Offset(12), "{machine} {restarted}");
+        }
+    }
+}
+
+#[test]
+fn a_copied_segment_keeps_the_time_of_the_original_append() {
+    let (disk, config) = (MemoryFileSystem::new(), with_grace(small_segments()));
+    let mut log = open(&disk, &config, unclean(Offset(0)));
+    // Each segment has two batches, and the later time of the two counts.
+    for (at, appended) in (0..).zip([5, 6, 8, 7, 9]) {
+        let earlier = log.last_append_at(Offset(at));
+        append(&mut log, &disk, batch(at, 1, 1, 300, at), 10 * HOUR);
+        log.backdate_append(Offset(at), earlier, TimestampMs(appended * HOUR));
+    }
+    let mut log = reopened(log, &disk, &config, 10 * HOUR);
+    let times = [7 * HOUR, 7 * HOUR + 1, 9 * HOUR, 9 * HOUR + 1];
+    assert_eq!(times.map(|now| retire(&mut log, now)), [0, 1, 0, 1]);
+}
+
 #[test]
 fn records_behind_unset_headers_are_found_by_time() {
     let disk = MemoryFileSystem::new();

@@ -170,6 +170,10 @@ impl File for MemoryFile {
         Ok(())
     }
 
+    fn changed(&self) -> Option<TimestampMs> {
+        self.node.lock().changed
+    }
+
     fn set_changed(&self, at: TimestampMs) -> io::Result<()> {
         let _state = self.begin(Operation::SetLen)?;
         self.node.lock().changed = Some(at);

@@ -27,6 +27,8 @@ pub(crate) fn nodes(count: usize) -> ClusterBuilder {
         .property("offsets.topic.num.partitions", "1")
         .property("transaction.state.log.num.partitions", "1")
         .property("log.retention.check.interval.ms", "100")
+        // Retention then deletes the tests' records at once, wherever it applies.
+        .property("log.message.timestamp.type", "CreateTime")
         .property("log.initial.task.delay.ms", "0")
         .property("log.cleaner.backoff.ms", "50")
 }

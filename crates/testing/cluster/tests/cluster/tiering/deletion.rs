@@ -28,7 +28,7 @@ fn delete_records_and_retention_raise_the_start_within_the_bucket() {
     tiered.assert_holds(27..150);
 
     tiered.run(&format!(
-        "config alter topic old -c retention.ms={}",
+        "config alter topic old -c message.timestamp.type=CreateTime -c retention.ms={}",
         940 * HOUR_MS + HOUR_MS / 2
     ));
     tiered.await_offset("earliest", 60);

@@ -107,9 +107,17 @@ fn produce_follows_the_rules_of_the_topic() {
     );
     user.hears("produce table x", 1, "compacted, so each record needs a key");
     user.hears("produce lrage x", 0, "topic lrage is new");
-    for (time, code, text) in [("10", 1, "no unit"), ("\"2001-01-01\"", 1, "a longer retention.ms")] {
+    user.hears("topic create brief -c retention.ms=1d", 0, "");
+    user.hears("topic create timed -c message.timestamp.type=CreateTime", 0, "");
+    let old = "\"2001-01-01\"";
+    for (topic, time, code, text) in [
+        ("large", "10", 1, "no unit"),
+        ("large", old, 0, "stay for seven days"),
+        ("brief", old, 1, "a longer retention.ms"),
+        ("timed", old, 1, "a longer retention.ms"),
+    ] {
         user.hears(
-            &format!(r#"produce large -i json {{"value":"","timestamp":{time}}}"#),
+            &format!(r#"produce {topic} -i json {{"value":"","timestamp":{time}}}"#),
             code,
             text,
         );
