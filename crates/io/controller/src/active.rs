@@ -66,13 +66,10 @@ impl Controller {
         let mut leadership = self.quorum.leadership();
         let mut acting: Option<(u64, tokio::task::JoinHandle<()>)> = None;
         let mut before: Option<BrokerId> = None;
-        // A copy that has followed a leader has joined a running cluster. One that leads first may be a clone of a cluster.
-        let mut may_be_clone = self.quorum.has_started_as_copy();
         loop {
             let current = leadership.borrow_and_update().clone();
             let other = current.leader.as_ref().map(|(leader, _)| *leader);
             before = other.filter(|leader| *leader != self.identity.node_id()).or(before);
-            may_be_clone &= before.is_none();
             let term = current.active.then_some(current.term);
             if acting.as_ref().map(|(term, _)| *term) != term {
                 if let Some((_, task)) = acting.take() {
@@ -85,8 +82,7 @@ impl Controller {
                     // Pass the previous active controller's node id to `act`. If that controller has stopped
                     // responding, the broker on the same node is probably dead, too.
                     let deposed = before.take();
-                    let work = Arc::clone(&self).act(term, deposed, std::mem::take(&mut may_be_clone));
-                    acting = Some((term, tokio::spawn(work)));
+                    acting = Some((term, tokio::spawn(Arc::clone(&self).act(term, deposed))));
                 }
             }
             if leadership.changed().await.is_err() {
@@ -96,15 +92,11 @@ impl Controller {
     }
 
     /// Acts as the active controller for one term. `before` is the previous active controller.
-    async fn act(self: Arc<Self>, term: u64, before: Option<BrokerId>, may_be_clone: bool) {
+    async fn act(self: Arc<Self>, term: u64, before: Option<BrokerId>) {
         let heard = |node| Instant::now().checked_sub(self.quorum.last_contact(node)?);
         let deposed = before.and_then(|node| Some((node, heard(node)?)));
         self.sessions.begin_term(deposed);
-        if may_be_clone && self.image().bucket().is_some() {
-            tracing::warn!("the cluster has started from copied disks, so it begins a new generation in the bucket");
-            // No broker can upload before it has registered and caught up, which comes after this record.
-            let _ = self.submit(Request::NewGeneration(NewGenerationRequest {})).await;
-        }
+        self.leave_originals_generation().await;
         self.restore().await;
         self.bootstrap().await;
         let image = self.image();
@@ -123,6 +115,22 @@ impl Controller {
             self.elect_uncleanly(),
             self.balance()
         );
+    }
+
+    /// Begins a new generation in the bucket if the cluster may be a clone. No broker is admitted until then, so a failed write
+    /// is repeated.
+    async fn leave_originals_generation(&self) {
+        while self.quorum.may_be_clone() && self.image().bucket().is_some() {
+            let written = self.submit(Request::NewGeneration(NewGenerationRequest {})).await;
+            if written.is_ok_and(|response| response.error_code == 0) {
+                tracing::warn!(
+                    "the cluster has started from copied disks, so it begins a new generation in the bucket"
+                );
+                break;
+            }
+            tokio::time::sleep(BOOTSTRAP_RETRY).await;
+        }
+        self.quorum.on_own_generation();
     }
 
     /// Writes the first records of a new cluster. No broker can register without them, so a failed write is repeated.

@@ -192,6 +192,10 @@ impl Controller {
             // Reading the point takes a while. After this answer the broker retries without a warning for each attempt.
             return Err(ToBroker::NotActive(self.not_active()));
         }
+        if self.quorum.may_be_clone() {
+            // The broker would upload and delete among the original's objects.
+            return Err(ToBroker::NotActive(self.not_active()));
+        }
         self.check_seen(broker, &hello).await?;
         let applied = MetadataOffset(hello.metadata_offset);
         let image = self.image();

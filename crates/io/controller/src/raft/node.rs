@@ -42,8 +42,8 @@ pub(super) struct Node {
     pub(super) heard_of_recovery: AtomicBool,
     /// Set while the directory is a copy, and not all other voters have answered (RAFT-11).
     pub(super) is_unconfirmed_copy: AtomicBool,
-    /// Whether the directory was a copy when this process started.
-    pub(super) has_started_as_copy: AtomicBool,
+    /// Set from the start as a copy until the cluster is known to have a generation of its own in the bucket.
+    pub(super) may_be_clone: AtomicBool,
     /// Set while this leader waits for its successor. It is then silent, and not active.
     pub(super) is_handing_over: AtomicBool,
     /// See [`super::MetadataQuorum::committed_elsewhere`].

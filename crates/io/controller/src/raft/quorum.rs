@@ -99,9 +99,14 @@ impl MetadataQuorum {
         self.inner.node.applied.images.subscribe()
     }
 
-    /// Whether the metadata log directory was a copy when this process started.
-    pub(crate) fn has_started_as_copy(&self) -> bool {
-        self.inner.node.has_started_as_copy.load(Ordering::Acquire)
+    /// Whether all voters may have started from copied disks, and the cluster may still share its original's generation.
+    pub(crate) fn may_be_clone(&self) -> bool {
+        self.inner.node.may_be_clone.load(Ordering::Acquire)
+    }
+
+    /// Notes that the cluster shares no generation. The other members learn that from this one.
+    pub(crate) fn on_own_generation(&self) {
+        self.inner.node.may_be_clone.store(false, Ordering::Release);
     }
 
     /// The applied batches after `offset`, for the metadata stream. `None` if they aren't in memory any more, or if no

@@ -365,6 +365,7 @@ impl Node {
             member: Some(member_to(&self.wire.member)),
             cluster_id: self.wire.identity.cluster_id().map(|id| id.0).unwrap_or_default(),
             blank: self.is_blank(),
+            may_be_clone: self.may_be_clone.load(std::sync::atomic::Ordering::Acquire),
             marked: self.config.mark_refusal.is_some(),
             membership: Some(membership_to(metrics.membership_config.membership())),
             leader: self.leader_in_touch().map(|(_, member)| member_to(&member)),

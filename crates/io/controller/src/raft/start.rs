@@ -55,7 +55,11 @@ pub(super) async fn start(
     // The only voter of a quorum has nobody to ask, and elects itself at once.
     let is_alone = node.is_only_voter() && node.listed_others().next().is_none();
     let is_copy = origin.is_copy()?;
-    node.has_started_as_copy.store(is_copy, Ordering::Release);
+    if is_copy {
+        origin.mark_clone()?;
+    }
+    node.may_be_clone
+        .store(is_copy || origin.has_clone_mark()?, Ordering::Release);
     if is_copy && !config.accepts_loss && !is_alone {
         node.is_unconfirmed_copy.store(true, Ordering::Release);
     } else {
@@ -146,7 +150,7 @@ async fn open(
         operator: tokio::sync::Mutex::new(()),
         heard_of_recovery: AtomicBool::new(false),
         is_unconfirmed_copy: AtomicBool::new(false),
-        has_started_as_copy: AtomicBool::new(false),
+        may_be_clone: AtomicBool::new(false),
         is_handing_over: AtomicBool::new(false),
         committed_elsewhere: AtomicU64::new(0),
     }))

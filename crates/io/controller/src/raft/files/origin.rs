@@ -3,6 +3,8 @@
 //! The file contains its own creation time. `cp`, `rsync` and `tar` copy the content, but not that time. The node
 //! creates the file anew from time to time, so an older copy is also recognised after it was written over the existing files. A snapshot
 //! of a whole volume keeps the time, and is recognised by its other block device. Earlier releases ignore the file.
+//!
+//! A copy also gets the empty file `clone`, which stays until the cluster is known to have its own generation in the bucket.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,6 +15,7 @@ use storage::{FileSystem, HomeVolume, OpenMode, is_full, read_file, write_file_a
 use super::slot_file::about;
 
 const FILE_NAME: &str = "origin";
+const CLONE_NAME: &str = "clone";
 /// The name under which [`write_file_atomically`] prepares the file.
 const TEMPORARY_NAME: &str = "origin.tmp";
 
@@ -46,6 +49,29 @@ impl Origin {
         match self.write() {
             Err(error) if is_full(&error) => Ok(()),
             written => written.map_err(about(&self.directory.join(FILE_NAME))),
+        }
+    }
+
+    /// Durably notes that the directory may belong to a clone. On a full disk, the directory also stays a copy.
+    pub(crate) fn mark_clone(&self) -> io::Result<()> {
+        let path = self.directory.join(CLONE_NAME);
+        match write_file_atomically(self.files.as_ref(), &path, &[]) {
+            Err(error) if is_full(&error) => Ok(()),
+            written => written.map_err(about(&path)),
+        }
+    }
+
+    pub(crate) fn has_clone_mark(&self) -> io::Result<bool> {
+        let path = self.directory.join(CLONE_NAME);
+        self.files.exists(&path).map_err(about(&path))
+    }
+
+    pub(crate) fn remove_clone_mark(&self) -> io::Result<()> {
+        let path = self.directory.join(CLONE_NAME);
+        let removed = self.files.remove_file(&path);
+        match removed.and_then(|()| self.files.sync_dir(&self.directory)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound || is_full(&error) => Ok(()),
+            removed => removed.map_err(about(&path)),
         }
     }
 

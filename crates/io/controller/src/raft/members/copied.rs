@@ -3,6 +3,9 @@
 //! The copy may lack entries that the member has acknowledged, and only one other voter may have them. With a voter that
 //! lags, the member would otherwise form a majority without these entries. Once all have answered, the member votes only
 //! for a log that is as long as the longest of theirs.
+//!
+//! If all voters are copies, the cluster may be a clone, whose active controller must begin a new generation in the bucket. Each
+//! copy keeps that doubt, also across restarts, until it has done so itself, or until a voter without the doubt has answered it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -45,6 +48,12 @@ impl Survey {
         voters.map(|(_, voter)| voter).filter(move |voter| voter.node_id != own)
     }
 
+    /// Whether the answer is from a voter of a cluster that has its own generation.
+    fn disproves_clone(&self, answer: &proto::IdentifyResponse) -> bool {
+        let is_voter = |member: &proto::Member| has_voter(&self.membership, member.raft_id);
+        !answer.blank && !answer.may_be_clone && answer.member.as_ref().is_some_and(is_voter)
+    }
+
     fn add(&mut self, answer: proto::IdentifyResponse) {
         self.answered
             .extend(answer.member.map(|member| BrokerId(member.node_id)));
@@ -67,6 +76,10 @@ pub(crate) async fn run(node: Arc<Node>, origin: Origin) {
         if node.is_unconfirmed_copy.load(Ordering::Acquire) {
             node.confirm().await;
             run_blocking(|| origin.claim())?;
+        }
+        if node.may_be_clone.load(Ordering::Acquire) {
+            node.wait_for_own_generation().await;
+            run_blocking(|| origin.remove_clone_mark())?;
         }
         let mut claimed_at = node.log.last_log_id();
         loop {
@@ -109,19 +122,10 @@ impl Node {
     /// Asks until all other voters have answered. Returns the end of the longest log. Each round asks all of them and the
     /// configured addresses, because voters may move, join or be removed.
     async fn survey(&self) -> Option<LogId> {
-        let mut survey = Survey {
-            longest: self.log.last_log_id(),
-            membership: self.stored_membership().await,
-            answered: BTreeSet::new(),
-        };
+        let mut survey = self.new_survey().await;
         let mut warn_at = Some(Instant::now() + self.link_timeout());
         loop {
-            let listed = self.listed_others().map(|address| (address.clone(), 0));
-            let voters = survey.others(self.node_id());
-            let voters = voters.map(|voter| (self.wire.address_of(voter), voter.raft_id()));
-            let asked: BTreeMap<VoterAddress, u64> = listed.chain(voters).collect();
-            let answers = futures::future::join_all(asked.iter().map(|(address, to)| self.ask(address, *to))).await;
-            answers.into_iter().flatten().for_each(|answer| survey.add(answer));
+            self.ask_all(&mut survey).await;
             let others = survey.others(self.node_id());
             let silent = others.filter(|voter| !survey.answered.contains(&voter.node_id));
             let silent: Vec<String> = silent.map(ToString::to_string).collect();
@@ -138,6 +142,37 @@ impl Node {
                 );
             }
             tokio::time::sleep(self.config.heartbeat).await;
+        }
+    }
+
+    /// Returns when this node has begun a new generation, or a voter has shown that none is needed.
+    async fn wait_for_own_generation(&self) {
+        while self.may_be_clone.load(Ordering::Acquire) {
+            self.ask_all(&mut self.new_survey().await).await;
+            tokio::time::sleep(self.config.heartbeat).await;
+        }
+    }
+
+    async fn new_survey(&self) -> Survey {
+        Survey {
+            longest: self.log.last_log_id(),
+            membership: self.stored_membership().await,
+            answered: BTreeSet::new(),
+        }
+    }
+
+    /// Asks the other voters and the configured addresses once.
+    async fn ask_all(&self, survey: &mut Survey) {
+        let listed = self.listed_others().map(|address| (address.clone(), 0));
+        let voters = survey.others(self.node_id());
+        let voters = voters.map(|voter| (self.wire.address_of(voter), voter.raft_id()));
+        let asked: BTreeMap<VoterAddress, u64> = listed.chain(voters).collect();
+        let answers = futures::future::join_all(asked.iter().map(|(address, to)| self.ask(address, *to))).await;
+        for answer in answers.into_iter().flatten() {
+            if survey.disproves_clone(&answer) {
+                self.may_be_clone.store(false, Ordering::Release);
+            }
+            survey.add(answer);
         }
     }
 

@@ -175,6 +175,47 @@ async fn a_backup_of_a_running_voter_is_recognised_after_it_was_written_over_the
     assert!(!elects(&cluster).await);
 }
 
+/// Whether each running node takes the cluster for a possible clone, after many rounds of questions.
+async fn clone_doubts(cluster: &Cluster) -> Vec<bool> {
+    assert!(elects(cluster).await);
+    cluster.running().iter().map(MetadataQuorum::may_be_clone).collect()
+}
+
+async fn restart_all(cluster: &mut Cluster, copied: &[i32]) {
+    for node in 1..=3 {
+        cluster.kill(node).await;
+    }
+    for node in copied {
+        cluster.disks.insert(*node, cluster.disks[node].copy());
+    }
+    for node in 1..=3 {
+        cluster.start(node).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_leader_of_a_clone_knows_it_until_one_has_begun_a_generation() {
+    let mut cluster = Cluster::started(3).await;
+    let offset = cluster.write("a").await;
+    cluster.agree(offset).await;
+    restart_all(&mut cluster, &[1, 2]).await;
+    assert_eq!(clone_doubts(&cluster).await, [false; 3], "voter 3 is the original");
+
+    restart_all(&mut cluster, &[1, 2, 3]).await;
+    assert_eq!(clone_doubts(&cluster).await, [true; 3]);
+    let first = cluster.active().await.node_id().0;
+    cluster.kill(first).await;
+    assert_eq!(clone_doubts(&cluster).await, [true; 2]);
+    cluster.start(first).await.unwrap();
+    restart_all(&mut cluster, &[]).await;
+    assert_eq!(clone_doubts(&cluster).await, [true; 3]);
+
+    cluster.active().await.on_own_generation();
+    assert_eq!(clone_doubts(&cluster).await, [false; 3]);
+    restart_all(&mut cluster, &[]).await;
+    assert_eq!(clone_doubts(&cluster).await, [false; 3]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_whole_quorum_moves_to_copies_of_its_disks() {
     for voters in [1, 2, 3, 5] {
