@@ -70,6 +70,8 @@ fn cell(text: &str) -> String {
 
 fn default_of(key: &ConfigKey) -> String {
     match key.default {
+        // DescribeConfigs shows Kafka's default, but a node refuses to use it.
+        DefaultValue::Value(_) if key.name == "log.dir" => "unset".to_owned(),
         DefaultValue::Value("") => "empty".to_owned(),
         DefaultValue::Value(text) => format!("`{text}`"),
         DefaultValue::Null => "unset".to_owned(),

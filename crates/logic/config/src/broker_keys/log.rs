@@ -42,7 +42,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "log.cleanup.policy": List = "delete", ListOf(CLEANUP_POLICIES); ClusterWide Acts;
         "The default of a topic's cleanup.policy: delete, compact, both, or none.";
     "log.dir": List = "/tmp/kafka-logs", NonEmptyList; ReadOnly Acts;
-        "A directory for logs, used if log.dirs isn't set.";
+        "A directory for logs, used if log.dirs isn't set. A broker doesn't start without one of the two.";
     "log.dir.failure.timeout.ms": Long = "30000", AtLeast(1); ReadOnly Accepts;
         "How long a broker with a failed log directory tries to report it to the controller before it stops.";
     "log.dirs": List = null, NonEmptyList; ReadOnly Acts;
