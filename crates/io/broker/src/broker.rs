@@ -112,17 +112,14 @@ impl Broker {
         transaction_calls.start();
         if !config.groups.is_offsets_retention_set {
             let (groups, leaders) = (Arc::downgrade(&groups), Arc::downgrade(&share_leaders));
-            let (memory, pause) = (
-                Arc::clone(shared.client_memory()),
-                config.groups.offsets_retention_check_interval,
-            );
+            let pause = config.groups.offsets_retention_check_interval;
             tokio::spawn(async move {
                 loop {
                     tokio::time::sleep(pause).await;
                     let Some((groups, leaders)) = groups.upgrade().zip(leaders.upgrade()) else {
                         return;
                     };
-                    groups.release_offsets(&memory, |id| leaders.log_start(id)).await;
+                    groups.release_offsets(|id| leaders.log_start(id)).await;
                 }
             });
         }

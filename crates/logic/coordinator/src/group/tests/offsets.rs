@@ -272,8 +272,7 @@ fn an_unused_offset_stays_until_its_log_has_passed_it_or_the_broker_gives_it_up(
         topic_id: shell.cluster.view("t").unwrap().id,
         partition: PartitionIndex(0),
     };
-    let began = shell.now;
-    for (group, offset) in [("oldest", 9), ("passed", 4), ("g", 5)] {
+    for (group, offset) in [("ahead", 9), ("passed", 4), ("g", 5)] {
         commit_as(&mut shell, |it| {
             (it.group_id, it.offsets[0].offset) = (group.into(), Offset(offset))
         });
@@ -282,11 +281,10 @@ fn an_unused_offset_stays_until_its_log_has_passed_it_or_the_broker_gives_it_up(
     commit_as(&mut shell, |it| {
         (it.group_id, it.retention_time_ms) = ("own time".into(), DAY_MS)
     });
-    let mut kept_after = |millis, log_start, unused_since| {
+    let mut kept_after = |millis, log_start| {
         shell.pass(millis);
         let release = OffsetRelease {
             log_starts: [(id, Offset(log_start))].into(),
-            unused_since,
         };
         let [first, second] = [shell.token(), shell.token()];
         let effects = shell.shard.release_offsets(shell.now, first, release.into());
@@ -297,18 +295,12 @@ fn an_unused_offset_stays_until_its_log_has_passed_it_or_the_broker_gives_it_up(
         let Some(GroupResponse::KeptOffsets(KeptOffsetsResponse(Ok(kept)))) = shell.answer(second) else {
             panic!("no list of kept offsets");
         };
-        assert_eq!(kept.partitions.contains(&id), !kept.groups.is_empty());
-        let names = Vec::from_iter(kept.groups.iter().map(|(_, name)| &**name));
-        (shell.shard.offset_count(), names.join(" "))
+        (shell.shard.offset_count(), kept.partitions.contains(&id))
     };
-    assert_eq!(
-        kept_after(2 * DAY_MS, 5, Some(began)),
-        (3, String::new()),
-        "the period comes first"
-    );
-    assert_eq!(kept_after(30 * DAY_MS, 0, None), (3, "g oldest passed".into()));
-    assert_eq!(kept_after(0, 5, None), (2, "g oldest".into()));
-    assert_eq!(kept_after(0, 5, Some(began)), (1, "g".into()));
+    assert_eq!(kept_after(2 * DAY_MS, 5), (3, false), "the period comes first");
+    assert_eq!(kept_after(30 * DAY_MS, 0), (3, true));
+    assert_eq!(kept_after(0, 5), (2, true));
+    assert_eq!(kept_after(0, 10), (0, false));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! it would skip or repeat records.
 //!
 //! Other brokers have the logs. So the broker asks the shard which partitions matter, and reports their start offsets.
-//! An unknown start offset expires nothing. If memory runs out, the broker also gives up the longest unused offsets.
+//! An unknown start offset expires nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,8 +20,6 @@ use crate::{ClusterView, GroupEffects, ReplyToken};
 pub struct KeptOffsets {
     /// Their partitions.
     pub partitions: BTreeSet<TopicIdPartition>,
-    /// Their groups, each after the time since which it hasn't used such an offset.
-    pub groups: Vec<(TimestampMs, Arc<str>)>,
 }
 
 /// Which of the [`KeptOffsets`] may expire.
@@ -29,8 +27,6 @@ pub struct KeptOffsets {
 pub struct OffsetRelease {
     /// Those below these log start offsets.
     pub log_starts: BTreeMap<TopicIdPartition, Offset>,
-    /// Those that haven't been used since this time.
-    pub unused_since: Option<TimestampMs>,
 }
 
 share_response! {
@@ -49,19 +45,15 @@ impl GroupShard {
         self.release = Arc::default();
         let mut kept = KeptOffsets::default();
         for (id, group) in self.groups.iter() {
-            let mut oldest = None;
             let topics = self.offsets.get(id).into_iter().flatten();
             for (topic, offsets) in topics.filter(|(topic, _)| !is_needed(id, group, topic, cluster)) {
                 for (partition, committed) in offsets {
-                    if let Some(since) = self.overdue_since(group, committed, now)
-                        && let Some(place) = self.kept_in(topic, *partition, committed, since, cluster)
-                    {
-                        kept.partitions.insert(place);
-                        oldest = Some(since.min(oldest.unwrap_or(since)));
+                    if self.is_overdue(group, committed, now) {
+                        kept.partitions
+                            .extend(self.kept_in(topic, *partition, committed, cluster));
                     }
                 }
             }
-            kept.groups.extend(oldest.map(|since| (since, id.clone())));
         }
         GroupEffects::read(token, KeptOffsetsResponse(Ok(kept)))
     }
@@ -78,17 +70,15 @@ impl GroupShard {
         GroupEffects::read(token, ReleaseOffsetsResponse(Ok(())))
     }
 
-    /// The partition whose records keep an overdue offset, which has been unused from `since` on.
+    /// The partition whose records keep an overdue offset.
     pub(super) fn kept_in(
         &self,
         topic: &TopicName,
         partition: PartitionIndex,
         committed: &CommittedOffset,
-        since: TimestampMs,
         cluster: &dyn ClusterView,
     ) -> Option<TopicIdPartition> {
-        let is_given_up = Some(since) <= self.release.unused_since;
-        if !self.config.keeps_readable_offsets || committed.expire_timestamp.is_some() || is_given_up {
+        if !self.config.keeps_readable_offsets || committed.expire_timestamp.is_some() {
             return None;
         }
         let topic_id = cluster.topic(topic)?.id;

@@ -75,8 +75,7 @@ impl GroupShard {
                 records.extend(start_retention(group, now));
             }
             let is_expired = |topic: &TopicName, partition, committed: &CommittedOffset| {
-                self.overdue_since(group, committed, now)
-                    .is_some_and(|since| self.kept_in(topic, partition, committed, since, cluster).is_none())
+                self.is_overdue(group, committed, now) && self.kept_in(topic, partition, committed, cluster).is_none()
             };
             if !self.expire_offsets_of(id, limit, records, is_needed, is_expired) || !group.is_empty() {
                 continue;
@@ -125,17 +124,12 @@ impl GroupShard {
         all_expired
     }
 
-    /// The start of the offset's retention period, if that period is over.
-    pub(super) fn overdue_since(
-        &self,
-        group: &Group,
-        committed: &CommittedOffset,
-        now: TimestampMs,
-    ) -> Option<TimestampMs> {
+    /// Whether the offset's retention period is over.
+    pub(super) fn is_overdue(&self, group: &Group, committed: &CommittedOffset, now: TimestampMs) -> bool {
         let now = self.wall.agreed(now);
-        retention_start(group, committed).filter(|since| match committed.expire_timestamp {
+        retention_start(group, committed).is_some_and(|since| match committed.expire_timestamp {
             Some(expires) => now >= expires,
-            None => now.since(*since) >= self.config.offsets_retention_ms,
+            None => now.since(since) >= self.config.offsets_retention_ms,
         })
     }
 }
