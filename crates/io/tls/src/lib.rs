@@ -6,7 +6,8 @@
 //! * TLS-1: a session ticket is valid only until the keystore or truststore is reloaded. Nodes neither get nor use
 //!   tickets.
 //! * TLS-2: a server computes its handshakes on separate threads, one for clients and one for nodes.
-//! * TLS-3: a reload takes effect completely or not at all. Open connections are not affected.
+//! * TLS-3: a reload takes effect completely or not at all. Open connections keep their certificates.
+//! * TLS-4: a server reads nothing more from a peer whose certificate a reloaded truststore no longer trusts.
 
 mod any_address;
 mod authority;
@@ -21,6 +22,7 @@ mod handshake;
 mod p521;
 pub mod panics;
 pub mod peer_time;
+mod peer_trust;
 mod principal_mapping;
 mod reload;
 mod server;

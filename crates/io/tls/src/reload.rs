@@ -1,6 +1,7 @@
 //! Reloads the keystore and truststore while a node runs (TLS-3).
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use config::security::TlsConfig;
 use parking_lot::Mutex;
@@ -16,6 +17,7 @@ use crate::stores::Sources;
 #[derive(Debug)]
 pub(crate) struct Reloadable {
     current: Mutex<Arc<Setup>>,
+    reloads: AtomicU64,
     /// A hash of the store files at the last refresh. The lock also keeps two refreshes from running at once.
     last_seen: Mutex<u64>,
     is_between_nodes: bool,
@@ -27,6 +29,7 @@ impl Reloadable {
         Ok(Self {
             last_seen: Mutex::new(setup.fingerprint),
             current: Mutex::new(Arc::new(setup)),
+            reloads: AtomicU64::new(0),
             is_between_nodes: false,
         })
     }
@@ -44,6 +47,16 @@ impl Reloadable {
         Arc::clone(&self.current.lock())
     }
 
+    /// How often the stores were replaced. A later call of [`Self::current`] returns stores that are at least as new.
+    pub(crate) fn reloads(&self) -> u64 {
+        self.reloads.load(Ordering::Acquire)
+    }
+
+    fn replace(&self, setup: Setup) {
+        *self.current.lock() = Arc::new(setup);
+        self.reloads.fetch_add(1, Ordering::Release);
+    }
+
     pub(crate) fn refresh(&self, config: &TlsConfig) -> Result<bool, TlsError> {
         let mut last_seen = self.last_seen.lock();
         let sources = Sources::read(config)?;
@@ -55,8 +68,7 @@ impl Reloadable {
         if current.config == *config && (current.fingerprint == fingerprint || !is_settled) {
             return Ok(false);
         }
-        let next = Arc::new(self.successor(config, &sources)?);
-        *self.current.lock() = next;
+        self.replace(self.successor(config, &sources)?);
         Ok(true)
     }
 
@@ -65,7 +77,7 @@ impl Reloadable {
         let mut last_seen = self.last_seen.lock();
         let setup = Setup::load(config, &Sources::read(config)?)?;
         *last_seen = setup.fingerprint;
-        *self.current.lock() = Arc::new(setup);
+        self.replace(setup);
         Ok(())
     }
 

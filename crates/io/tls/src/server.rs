@@ -9,6 +9,7 @@ use rustls::server::NoServerSessionStorage;
 use tokio::net::TcpStream;
 
 use crate::handshake::{self, ClientVerifier, Hello, Lane, NODE_ALPN};
+use crate::peer_trust::PeerTrust;
 use crate::reload::Reloadable;
 use crate::setup::Setup;
 use crate::stores::Sources;
@@ -16,7 +17,7 @@ use crate::{Expiry, HandshakeError, Stream, TlsError};
 
 /// Accepts the TLS connections of one listener.
 #[derive(Debug)]
-pub struct Server(Reloadable);
+pub struct Server(Arc<Reloadable>);
 
 /// A connection after its handshake.
 #[derive(Debug)]
@@ -45,7 +46,7 @@ impl Server {
                 "a TLS listener needs a keystore",
             ));
         }
-        Ok(Arc::new(Self(Reloadable::new(config)?)))
+        Ok(Arc::new(Self(Arc::new(Reloadable::new(config)?))))
     }
 
     /// Runs the server's side of the handshake. The caller must apply its own timeout. Dropping the future closes the
@@ -56,6 +57,7 @@ impl Server {
             announces_node,
         } = Hello::read(&mut tcp).await?;
         let lane = if announces_node { Lane::Nodes } else { Lane::Clients };
+        let reloads = self.0.reloads();
         let setup = self.0.current();
         let verifier = Arc::new(ClientVerifier::new(Arc::clone(&setup), announces_node));
         let config = {
@@ -67,12 +69,22 @@ impl Server {
             Err(error) if verifier.client_auth() == ClientAuth::None => return Err(error),
             Err(error) => return Err(verifier.verdict().and_then(Result::err).unwrap_or(error)),
         };
-        let chain = tls.get_ref().1.peer_certificates().map(<[_]>::to_vec);
-        let stream = Stream::encrypted(tls);
-        let verdict = match (verifier.verdict(), chain.filter(|chain| !chain.is_empty())) {
-            (None, Some(chain)) => Some(Ok(verifier.resume(chain, UnixTime::now(), lane).await?)),
-            (verdict, _) => verdict,
+        let chain = tls.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        let mut stream = Stream::encrypted(tls);
+        let (purpose, accepted_at) = (verifier.purpose(), UnixTime::now());
+        let verdict = match verifier.verdict() {
+            None if !chain.is_empty() => Some(Ok(verifier.resume(chain.clone(), accepted_at, lane).await?)),
+            verdict => verdict,
         };
+        if matches!(verdict, Some(Ok(_))) {
+            stream.read_while_trusted(PeerTrust {
+                stores: Arc::clone(&self.0),
+                checked: reloads,
+                chain,
+                purpose,
+                accepted_at,
+            });
+        }
         let (principal, is_node, node_refusal) = match verdict {
             Some(Ok(principal)) => (principal, announces_node, None),
             Some(Err(refusal)) => (None, false, Some(refusal)),

@@ -87,11 +87,14 @@ impl ClientVerifier {
             .map_err(|distrust| HandshakeError::refusal(distrust.reason))
     }
 
-    fn identify(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<Option<String>, Distrust> {
+    pub(crate) fn purpose(&self) -> Purpose {
         // Otherwise each web server with a certificate from the same authority could act as a node.
         let is_waived = self.announces_node && self.setup.keystore.is_for_servers_only();
-        let purpose = if is_waived { Purpose::Node } else { Purpose::Client };
-        self.setup.truststore().verify(chain, purpose, now)?;
+        if is_waived { Purpose::Node } else { Purpose::Client }
+    }
+
+    fn identify(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<Option<String>, Distrust> {
+        self.setup.truststore().verify(chain, self.purpose(), now)?;
         if self.client_auth() == ClientAuth::None {
             return Ok(None);
         }

@@ -12,6 +12,7 @@ use tokio_rustls::TlsStream;
 
 use super::Socket;
 use super::encrypted::Encrypted;
+use crate::peer_trust::PeerTrust;
 
 /// A TCP connection with or without TLS.
 ///
@@ -36,6 +37,13 @@ impl Stream {
     /// Wraps a connection after its TLS handshake.
     pub(crate) fn encrypted(tls: TlsStream<Socket>) -> Self {
         Self(Transport::Tls(Box::new(Encrypted::new(tls))))
+    }
+
+    /// Makes reads and writes fail from the first read at which the peer is no longer trusted.
+    pub(crate) fn read_while_trusted(&mut self, trust: PeerTrust) {
+        if let Transport::Tls(tls) = &mut self.0 {
+            tls.trust = Some(trust);
+        }
     }
 
     /// The socket, for its addresses and options. With TLS, received data may be waiting in this stream's buffer while

@@ -11,6 +11,7 @@ use tokio_rustls::TlsStream;
 
 use super::socket::{Immediate, Socket};
 use crate::HandshakeError;
+use crate::peer_trust::PeerTrust;
 
 /// The most bytes that rustls encrypts for one system call: 16 TLS records, which fit into a CPU core's cache.
 const WRITE_BYTES: usize = 256 << 10;
@@ -34,14 +35,19 @@ macro_rules! with_parts {
 /// A TLS connection after its handshake.
 pub(super) struct Encrypted {
     tls: TlsStream<Socket>,
-    /// The peer's fatal alert or its violation of the protocol. Either one ends both reads and writes.
+    /// The peer's fatal alert, its violation of the protocol, or the end of the trust in it. Each ends reads and writes.
     failure: Option<Error>,
+    pub(super) trust: Option<PeerTrust>,
 }
 
 impl Encrypted {
     pub(super) fn new(mut tls: TlsStream<Socket>) -> Self {
         with_parts!(&mut tls, end_handshake);
-        Self { tls, failure: None }
+        Self {
+            tls,
+            failure: None,
+            trust: None,
+        }
     }
 
     pub(super) fn tcp(&self) -> &TcpStream {
@@ -69,6 +75,9 @@ impl Encrypted {
         &mut self,
         read: impl FnOnce(Pin<&mut TlsStream<Socket>>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
+        if let (None, Some(trust)) = (&self.failure, &mut self.trust) {
+            self.failure = trust.check().err();
+        }
         self.check()?;
         match read(Pin::new(&mut self.tls)) {
             Poll::Pending => {

@@ -46,6 +46,34 @@ async fn half_written_files_never_replace_the_stores() {
     assert_eq!(old_server.unwrap().stream.read_u8().await.unwrap(), 9);
 }
 
+#[tokio::test]
+async fn a_connection_ends_when_its_authority_leaves_the_truststore() {
+    let [old, new] = ["old", "new"].map(|name| Authority::new(name).unwrap());
+    let both = old.certificate_pem() + &new.certificate_pem();
+    let member_of = |authority: &Authority| TlsConfig {
+        keystore: inline(authority.issue("member", &["localhost"]).unwrap()),
+        truststore: inline(both.clone()),
+        ..trusting("root")
+    };
+    let mut config = member_of(&new);
+    let server = Server::new(&config).unwrap();
+    let mut connections = Vec::new();
+    for client in [Client::new, Client::for_node] {
+        for (authority, stays) in [(&old, false), (&new, true)] {
+            let (accepted, stream) = exchange(&server, &client(&member_of(authority)).unwrap()).await;
+            connections.push((accepted.unwrap().stream, stream.unwrap(), stays));
+        }
+    }
+
+    config.truststore = inline(new.certificate_pem());
+    assert_eq!(server.refresh(&config), Ok(true));
+    for (mut accepted, mut client, stays) in connections {
+        client.write_u8(9).await.unwrap();
+        assert_eq!(accepted.read_u8().await.ok(), stays.then_some(9));
+        assert_eq!(accepted.write_u8(9).await.is_ok(), stays);
+    }
+}
+
 #[test]
 fn a_new_certificate_keeps_the_subject_and_the_hosts() {
     let authority = Authority::new("CA").unwrap();
