@@ -205,6 +205,10 @@ pub(super) fn load(
         Some(last) if directory.has_page_cache_of(last, boot) => LastShutdown::Killed,
         Some(_) => LastShutdown::CacheLost,
     };
+    if open.journal.is_damaged() && !last_end.clean {
+        // The next start finds a sound journal. If it comes before the registration, it must not call these logs complete.
+        directory.remove_incarnation()?;
+    }
     last_end.kept_writes = shutdown.kept_writes();
     let mut loaded = LoadedDirectory {
         synced_only: !shutdown.kept_writes(),
