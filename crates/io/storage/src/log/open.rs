@@ -170,7 +170,7 @@ impl Log {
         journal: Option<&JournalLink>,
     ) -> Result<Self, LogError> {
         let (fs, directory) = (files.fs(), files.directory());
-        let (bases, epochs, proofs) = if found {
+        let (bases, epochs, mut proofs) = if found {
             if input.distrusts_cache {
                 partition_metadata::write_again(fs, directory, topic_id)?;
             }
@@ -216,7 +216,11 @@ impl Log {
             log.make_cut_durable()?;
         }
         if let Some(link) = journal {
+            let found_end = log.log_end_offset;
             log.replay(link, &input)?;
+            if found_end < log.log_end_offset.min(input.recovery_point) {
+                proofs.doubt_aborts(log.segments.active().base_offset, found_end);
+            }
         }
         let stored = epochs.filter(|_| !input.distrusts_cache && !proofs.epochs_need_repair());
         log.restore_offsets(proofs, &input)?;

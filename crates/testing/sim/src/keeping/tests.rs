@@ -59,6 +59,7 @@ fn seeds_that_found_faults_keep_the_promises() {
         534,  // The first batch of a log kept its damaged leader epoch.
         584,  // After a kill, segments that DeleteRecords had removed counted as missing.
         163,  // A second start forgot that the first had found a damaged journal.
+        296,  // Records that the journal restored below the recovery point lost their aborted transactions.
         925,  // A retry was acknowledged although its batch had been skipped.
         1713, // An outdated replica was elected, because retention had emptied the others.
         1827, // A rescue preferred an old end of a log, whose leader epoch was damaged.

@@ -110,6 +110,14 @@ impl Proofs {
         }
         Ok(proofs)
     }
+
+    /// Has a segment searched for aborted transactions from `offset` on. The journal has restored batches there that lie
+    /// below the recovery point, and the segment's files know nothing of them.
+    pub(in crate::log) fn doubt_aborts(&mut self, base_offset: Offset, offset: Offset) {
+        let proof = self.segments.entry(base_offset).or_default();
+        proof.has_markers = true;
+        proof.aborted_end = proof.aborted_end.min(offset);
+    }
 }
 
 impl Log {
