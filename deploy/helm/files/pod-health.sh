@@ -12,7 +12,7 @@ declare -A hosts
 # Asks the installed pods that stay. Sets `down` to the reasons by pod, and `last_ready` to the highest ready index by group.
 survey() {
   local group index host said port
-  port=$(sed -n 's/.*klamm\.http\.listener=[^ ]*:\([0-9]*\).*/\1/p' /etc/klamm/start.sh)
+  port=$(sed -n 's/.*KLAMM_DEFAULT_HTTP_LISTENER=[^ ]*:\([0-9]*\).*/\1/p' /etc/klamm/start.sh)
   declare -gA down=() last_ready=()
   for group in controller broker; do
     index=0
