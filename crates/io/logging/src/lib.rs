@@ -1,8 +1,5 @@
-//! Log macros with stable targets, and the limit on repeated warnings.
+//! The limit on repeated warnings.
 
 mod repeated_warnings;
-mod targets;
 
 pub use repeated_warnings::{Reminder, RepeatedWarnings};
-#[doc(hidden)]
-pub use {targets::Target, tracing};

@@ -59,7 +59,7 @@ impl Aborts {
                 self.done.lock().entry(partition.id()).or_default().push(aborted);
             }
             partition.append_lost_marker(&open, false, None)?;
-            logging::warn!(topic = %partition.topic(), partition = %partition.id().partition, producer_id, first_offset,
+            tracing::warn!(topic = %partition.topic(), partition = %partition.id().partition, producer_id, first_offset,
                 "aborted a mirrored transaction that was open at the stop");
         }
         Ok(())

@@ -139,7 +139,7 @@ impl Running {
         }: &MirrorFinding,
     ) {
         if self.warnings.is_due(text, Instant::now()) {
-            logging::warn!(
+            tracing::warn!(
                 mirror = self.name,
                 subject,
                 problem = text,

@@ -218,7 +218,7 @@ impl ShareGroups {
         self.save(group_id, SaveCause::Deletion, &deleted).await?;
         let (done, outcome) = self.carry_out(group_id, &work).await;
         if let Err(error) = outcome {
-            logging::debug!(group = &**group_id, %error, "failed to create or delete the state of a share group");
+            tracing::debug!(group = &**group_id, %error, "failed to create or delete the state of a share group");
         }
         match self.groups.ask(group_id, GroupRequest::ShareStateDone(done)).await? {
             GroupResponse::ShareStateDone(response) => response.0.map_err(|refusal| refusal.error).and(outcome),

@@ -122,7 +122,7 @@ impl Registry {
         if let Err(Unavailable(reason)) = &result
             && self.warnings.is_due(reason, Instant::now())
         {
-            logging::warn!(%reason, "the schema registry is unavailable");
+            tracing::warn!(%reason, "the schema registry is unavailable");
         }
         result
     }

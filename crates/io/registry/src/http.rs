@@ -128,7 +128,7 @@ impl Entrance {
         let Answer { status, body } = self.registry.respond(request).await;
         if status == 403 && self.denials.is_due(&principal.name, Instant::now()) {
             let (user, path) = (principal.name.as_str(), format!("{:.300}", head.uri.path()));
-            logging::info!(user, %host, method, path, "the schema registry denied a request");
+            tracing::info!(user, %host, method, path, "the schema registry denied a request");
         }
         let body = self.budgeted(body)?;
         Ok(Answer { status, body })

@@ -72,7 +72,7 @@ impl Snapshot {
         }
         if let Some((offset, error)) = invalid.first() {
             let (count, error) = (invalid.len(), error.to_string());
-            logging::warn!(topic = TOPIC, %offset, count, error, "the schema registry has found invalid records");
+            tracing::warn!(topic = TOPIC, %offset, count, error, "the schema registry has found invalid records");
         }
         self.end = self.end.max(next);
         if self.end <= from {
@@ -203,7 +203,7 @@ async fn follow(
             Some(Ok(next)) => drop(published.send_replace(Arc::new(next))),
             Some(Err(error)) => {
                 if failures.is_due() {
-                    logging::error!(topic = TOPIC, %offset, error, "loading the schema registry failed, retrying");
+                    tracing::error!(topic = TOPIC, %offset, error, "loading the schema registry failed, retrying");
                 }
                 sleep(READ_PAUSE).await;
             }

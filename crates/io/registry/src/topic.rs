@@ -100,7 +100,7 @@ impl Registry {
         if altered.resources.iter().any(|it| it.error_code != 0) {
             return Err(ErrorCode::InvalidConfig);
         }
-        logging::info!(topic = TOPIC, "the schema registry has become the topic's writer");
+        tracing::info!(topic = TOPIC, "the schema registry has become the topic's writer");
         let _ = self.calls.image_changes().wait_for(|()| self.owns_topic()).await;
         Ok(())
     }

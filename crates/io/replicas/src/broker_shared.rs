@@ -190,7 +190,7 @@ impl BrokerShared {
     /// warning is the only place that shows the cause.
     pub(crate) fn warn_of_limit(&self, error: &dyn std::error::Error) {
         if self.limit_warning.is_due() {
-            logging::warn!(
+            tracing::warn!(
                 %error,
                 effect = "the broker rejects produced records",
                 hint = "check ulimit -n",

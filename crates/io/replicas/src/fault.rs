@@ -27,7 +27,7 @@ impl FaultSink {
         self.0.send_if_modified(|fault| {
             let first = fault.is_none();
             if first {
-                logging::error!(%reason, "exiting after a fatal fault");
+                tracing::error!(%reason, "exiting after a fatal fault");
                 *fault = Some(Fault { reason });
             }
             first

@@ -74,7 +74,7 @@ pub(super) fn report(tier: &Tier, led: &[Arc<Partition>]) {
         .first()
         .filter(|_| tier.warnings.is_due(SUBJECT, Instant::now()))
     {
-        logging::error!(
+        tracing::error!(
             topic = first.topic,
             partition = first.partition,
             first_offset = first.start_offset,

@@ -85,7 +85,7 @@ pub(super) async fn run(tier: Arc<Tier>) {
         // In a new cluster, the broker in charge needs a moment.
         if pause == PAUSES.1 {
             if tier.warnings.is_due(SUBJECT, Instant::now()) {
-                logging::warn!(reason = %failure, "this broker uploads nothing to the bucket, retrying");
+                tracing::warn!(reason = %failure, "this broker uploads nothing to the bucket, retrying");
             }
             tier.report(SUBJECT, Some(format!("it uploads nothing: {failure}")));
         }

@@ -52,7 +52,7 @@ pub(super) async fn replacement(
         };
         manifest.remove_above(Offset(shared.min(mark.tiered_end)));
     }
-    logging::error!(topic = %partition.topic(), partition = mark.index, object = mark.manifest,
+    tracing::error!(topic = %partition.topic(), partition = mark.index, object = mark.manifest,
         effect = "the uploads go on, and the records that only it named are a gap", hint = "put the object back",
         "the manifest of tiered records is lost");
     manifest.lost = Some(LostManifest {

@@ -62,7 +62,7 @@ pub(super) async fn restart(tier: &Tier, partition: Arc<Partition>) -> Result<Ar
         return Err(Stop::Overtaken);
     }
     let end = Offset(mark.tiered_end);
-    logging::warn!(topic = %partition.topic(), partition = %partition.id().partition, log_end_offset = %partition.log_end().1,
+    tracing::warn!(topic = %partition.topic(), partition = %partition.id().partition, log_end_offset = %partition.log_end().1,
         tiered_end_offset = %end, effect = "its log continues after them", "the elected replica lacks records that the bucket has");
     let producers = (manifest.end() == Some(end)).then(|| manifest.producers.clone());
     let work = move |partition: &Partition| partition.restart_for_recovery(epoch, end, &producers.unwrap_or_default());

@@ -135,7 +135,7 @@ impl Tier {
             .warnings
             .is_due(error.lost_object().unwrap_or(task), Instant::now())
         {
-            logging::warn!(task, %topic, partition = %id.partition, %error, effect = "the broker keeps its records, and retries",
+            tracing::warn!(task, %topic, partition = %id.partition, %error, effect = "the broker keeps its records, and retries",
                 "a request to the bucket has failed");
         }
         let is_new = error.is_loss() || findings.iter().all(|known| known.kind != finding.kind);

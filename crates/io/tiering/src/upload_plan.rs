@@ -125,7 +125,7 @@ impl Plan {
                 loaded => damaged.contains(&loaded?.name),
             };
             if is_lost {
-                logging::warn!(object = piece.name, "uploading the records of a lost object again");
+                tracing::warn!(object = piece.name, "uploading the records of a lost object again");
                 // Compaction may have removed the tombstones and markers for records of the earlier pieces.
                 let needs_all = status.removal_horizon > start && !status.has_remote;
                 self.replace_from(if needs_all { Offset::ZERO } else { start }, status, mark);

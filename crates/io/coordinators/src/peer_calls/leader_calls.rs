@@ -124,7 +124,7 @@ impl<Call: PeerCall> LeaderCalls<Call> {
             return;
         };
         if let Err(refusal) = self.identity.check(first.envelope().1.as_ref()) {
-            logging::warn!(subject = Call::SUBJECT, reason = %refusal, "refused requests from another broker");
+            tracing::warn!(subject = Call::SUBJECT, reason = %refusal, "refused requests from another broker");
             return;
         }
         let start = |mut call: Call| reply_to::<Call>(*call.envelope().0, answer(call));

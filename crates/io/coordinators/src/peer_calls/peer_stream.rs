@@ -64,7 +64,7 @@ impl<Call: PeerCall> PeerStreams<Call> {
                     // A broker of another cluster closes the stream (NAME-1).
                     network.resolve_again(&to);
                 }
-                Err(error) => logging::debug!(subject = Call::SUBJECT, %error, "failed to open a stream for calls"),
+                Err(error) => tracing::debug!(subject = Call::SUBJECT, %error, "failed to open a stream for calls"),
             }
         });
         queue

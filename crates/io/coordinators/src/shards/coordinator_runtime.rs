@@ -235,7 +235,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         round: &Arc<LoadRound>,
     ) -> Option<ShardHandle<Kind>> {
         let Some(partition) = self.replicas.partition(id) else {
-            logging::error!(
+            tracing::error!(
                 topic = Kind::TOPIC,
                 partition = %id.partition,
                 reason = "this broker is the partition's leader, but its log is missing",

@@ -47,7 +47,7 @@ impl Drop for LoadRound {
         } = *self.loaded.lock();
         if partitions > 0 {
             let took_ms = self.began.elapsed().as_millis();
-            logging::info!(
+            tracing::info!(
                 topic = self.topic,
                 partition_count = partitions,
                 replayed_records = records,

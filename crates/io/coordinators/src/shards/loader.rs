@@ -102,7 +102,7 @@ pub(super) fn replay<Kind: CoordinatorKind>(
     offset: Offset,
 ) {
     let Some(key) = key else {
-        logging::warn!(topic = Kind::TOPIC, %partition, %offset, "skipping a coordinator record without a key");
+        tracing::warn!(topic = Kind::TOPIC, %partition, %offset, "skipping a coordinator record without a key");
         return;
     };
     let result = match transaction {
@@ -110,6 +110,6 @@ pub(super) fn replay<Kind: CoordinatorKind>(
         None => shard.replay(key, value, offset),
     };
     if let Err(error) = result {
-        logging::error!(topic = Kind::TOPIC, %partition, %offset, %error, "skipping an unreadable coordinator record");
+        tracing::error!(topic = Kind::TOPIC, %partition, %offset, %error, "skipping an unreadable coordinator record");
     }
 }

@@ -42,7 +42,7 @@ impl PartitionLog {
 
     fn offset_of(&self, result: Result<Appended, AppendError>) -> Result<Offset, ErrorCode> {
         result.map(|appended| appended.base_offset).map_err(|error| {
-            logging::debug!(topic = %self.partition.topic(), %error, "failed to append coordinator records");
+            tracing::debug!(topic = %self.partition.topic(), %error, "failed to append coordinator records");
             code_of(&error)
         })
     }

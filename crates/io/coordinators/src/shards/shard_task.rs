@@ -150,7 +150,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
                 Err(error @ LoadError::Damaged { .. }) => {
                     if failures.is_due() {
                         let (topic, partition) = (Kind::TOPIC, self.partition.0);
-                        logging::error!(topic, partition, %error, "loading the coordinator failed, retrying");
+                        tracing::error!(topic, partition, %error, "loading the coordinator failed, retrying");
                     }
                     self.shard = self.kind.new_shard(self.leader_epoch);
                     refuse_during(sleep(RELOAD_PAUSE), &mut self.operations, began).await;
@@ -177,7 +177,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             round.on_loaded(records, entries);
         }
         let (partition, took_ms) = (self.partition.0, took.as_millis());
-        logging::debug!(
+        tracing::debug!(
             topic = Kind::TOPIC,
             partition,
             records,
@@ -360,7 +360,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         for records in copies.chunks(COPIES_PER_BATCH).chain(records.chunks(per_batch)) {
             let batch = self.batch_of(records, transaction).map_err(|error| {
                 let partition = self.partition.0;
-                logging::error!(topic = Kind::TOPIC, partition, %error,
+                tracing::error!(topic = Kind::TOPIC, partition, %error,
                     "building a batch of coordinator records failed");
                 ErrorCode::UnknownServerError
             })?;
@@ -415,7 +415,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         for reply in self.held.take_all() {
             self.send(reply.token, reply.response.with_error(ErrorCode::NotCoordinator));
         }
-        logging::info!(
+        tracing::info!(
             topic = Kind::TOPIC,
             partition = self.partition.0,
             "unloaded the coordinator's state"

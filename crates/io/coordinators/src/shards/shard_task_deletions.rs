@@ -55,7 +55,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self.budget.on_change();
         if let Err(error) = self.append_removal(&topics) {
             let partition = self.partition.0;
-            logging::debug!(topic = Kind::TOPIC, partition, %error,
+            tracing::debug!(topic = Kind::TOPIC, partition, %error,
                 "failed to remove the coordinator's records of deleted topics, retrying");
             self.state.deleted_topics.lock().extend(topics);
             self.removal_at = Some(Instant::now() + REMOVAL_PAUSE);

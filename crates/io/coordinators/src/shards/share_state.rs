@@ -99,7 +99,7 @@ impl ShareStateKind {
                 && partition.status().leader_epoch == leader_epoch
                 && let Err(error) = partition.delete_records(before)
             {
-                logging::debug!(topic = SHARE_STATE_TOPIC, partition = %index, %error, "failed to prune the log");
+                tracing::debug!(topic = SHARE_STATE_TOPIC, partition = %index, %error, "failed to prune the log");
             }
         };
         tokio::spawn(async move { pool.run(prune).await });

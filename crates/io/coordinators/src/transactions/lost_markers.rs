@@ -108,7 +108,7 @@ impl TransactionCalls {
                     Ok(true) => ended.push(*id),
                     Ok(false) => *check = Check::after(PAUSE_MAX.min(check.pause * 2), check.below),
                     Err(error) => {
-                        logging::debug!(partition = %id, %error,
+                        tracing::debug!(partition = %id, %error,
                             "failed to check the open transactions for lost markers, retrying");
                         check.due = Instant::now() + PAUSE;
                     }
@@ -316,7 +316,7 @@ impl TransactionCalls {
                 .map_err(|error| error.code())?;
         }
         let (producer_id, first_offset) = (open.producer_id.0, open.current_txn_first_offset.unwrap_or_default().0);
-        logging::warn!(%topic, partition = %index, producer_id, first_offset,
+        tracing::warn!(%topic, partition = %index, producer_id, first_offset,
             marker = if committed { "COMMIT" } else { "ABORT" }, is_outcome_known = outcome.is_some(),
             "rewrote a transaction marker that no coordinator will send");
         if outcome.is_none() {

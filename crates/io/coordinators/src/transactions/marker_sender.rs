@@ -58,7 +58,7 @@ impl TransactionCalls {
             let Err(error) = delivered.await else { break };
             if retries == WARN_AT_RETRY {
                 let transactional_id = &*job.transactional_id;
-                logging::warn!(transactional_id, topic = %to.topic, partition = %to.partition, %error,
+                tracing::warn!(transactional_id, topic = %to.topic, partition = %to.partition, %error,
                     "failed to write a transaction marker, retrying");
             }
             let _ = timeout(pause, images.changed()).await;

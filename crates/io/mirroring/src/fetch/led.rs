@@ -218,9 +218,9 @@ impl Led {
         self.partition.cut_mirrored(self.epoch, log_end, cut)?;
         match cut {
             MirrorCut::Restart(_) if log_end == Offset::ZERO => {}
-            MirrorCut::Restart(offset) => logging::warn!(partition = %self.name, old_log_end_offset = %log_end,
+            MirrorCut::Restart(offset) => tracing::warn!(partition = %self.name, old_log_end_offset = %log_end,
                 new_log_start_offset = %offset, "the source has deleted records before they were mirrored"),
-            MirrorCut::Truncate(offset) => logging::warn!(partition = %self.name, old_log_end_offset = %log_end,
+            MirrorCut::Truncate(offset) => tracing::warn!(partition = %self.name, old_log_end_offset = %log_end,
                 new_log_end_offset = %offset, "dropped the records that the mirror's source lacks, at an operator's request"),
         }
         Ok(())

@@ -44,7 +44,7 @@ pub(super) async fn renew_epochs(mirrors: &Mirrors, mirror: &Running) {
             continue;
         }
         if let Err(error) = ask_controller(mirrors, Request::RenewMirrorEpochs(request).into()).await {
-            logging::debug!(mirror = mirror.name, %error, "failed to renew leader epochs, retrying");
+            tracing::debug!(mirror = mirror.name, %error, "failed to renew leader epochs, retrying");
         }
         sleep(PAUSE).await;
     }
@@ -104,7 +104,7 @@ pub(super) async fn follow_log_starts(mirrors: &Mirrors, mirror: &Arc<Running>) 
         let _ = timeout(LOG_START_INTERVAL, mirror.fetching.deletions.notified()).await;
         check_epoch_jumps(mirrors, mirror).await;
         if let Err(error) = delete_records(mirrors, mirror).await {
-            logging::debug!(mirror = mirror.name, %error, "failed to follow the source's log starts, retrying");
+            tracing::debug!(mirror = mirror.name, %error, "failed to follow the source's log starts, retrying");
         }
         relieve_full_followers(mirrors, mirror).await;
         sleep(PAUSE).await;

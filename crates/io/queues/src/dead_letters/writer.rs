@@ -291,7 +291,7 @@ impl DeadLetters {
         if self.warnings.is_due(reason, Instant::now()) {
             let image = self.replicas.shared().image.load();
             let topic = image.topic_by_id(dead.key.partition.topic_id);
-            logging::warn!(
+            tracing::warn!(
                 group = &*dead.key.group_id,
                 topic = topic.map(|topic| topic.name.as_str()),
                 partition = dead.key.partition.partition.0,

@@ -144,7 +144,7 @@ impl LedPartition {
         let view = self.view(state, replica)?;
         let offsets = state.serving()?.on_log_start(view.log_start_offset);
         if offsets > 0 {
-            logging::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition, offsets,
+            tracing::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition, offsets,
                 log_start_offset = %view.log_start_offset,
                 "records were deleted before the share group had finished them");
         }

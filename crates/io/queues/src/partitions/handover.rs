@@ -123,7 +123,7 @@ impl LedPartition {
             && tenure.number > 0
             && let Err(error) = self.services.state.close(&self.key, tenure.number).await
         {
-            logging::debug!(share_partition = %self.key, ?error, "a tenure could not be closed");
+            tracing::debug!(share_partition = %self.key, ?error, "a tenure could not be closed");
         }
     }
 

@@ -173,7 +173,7 @@ impl LedPartition {
         };
         let span = span.map_err(|error| {
             if self.services.warnings.is_due(&self.key.to_string(), Instant::now()) {
-                logging::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition,
+                tracing::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition,
                     offset = %from, %error, "an ordered queue stops at a record that can't be read");
             }
             Some(ErrorCode::KafkaStorageError)

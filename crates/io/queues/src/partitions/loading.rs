@@ -132,7 +132,7 @@ impl LedPartition {
                 ..*stored
             };
             self.services.state.cut(&self.key, cut).await?;
-            logging::warn!(
+            tracing::warn!(
                 share_partition = ?self.key.to_string(),
                 %old_start_offset,
                 from_offset = %end,

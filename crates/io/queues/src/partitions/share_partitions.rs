@@ -168,7 +168,7 @@ impl SharePartitions {
         let pause_ms = ordered.map(|led| led.lock().settings.rules.handover_ms).max();
         let wait = Duration::from_millis(pause_ms.unwrap_or(0).unsigned_abs() / 10).min(DRAIN_MAX);
         if !wait.is_zero() && timeout(wait, self.services.stopping.closed()).await.is_err() {
-            logging::info!(
+            tracing::info!(
                 share_partitions = self.services.stopping.receiver_count(),
                 "stopping before ordered queues have drained, so their next leaders may pause"
             );

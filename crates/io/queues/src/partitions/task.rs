@@ -78,7 +78,7 @@ pub(super) async fn run(led: &LedPartition) {
             led.close_tenure().await;
         }
         Err(error) => {
-            logging::debug!(share_partition = %led.key, ?error, "a share-partition could not be loaded");
+            tracing::debug!(share_partition = %led.key, ?error, "a share-partition could not be loaded");
             led.end(&mut led.lock(), Ending::Failed(error));
         }
     }
@@ -181,7 +181,7 @@ impl<'a> Task<'a> {
             let _ = waiter.send(answer);
         }
         if let Err(error) = written {
-            logging::debug!(share_partition = %self.led.key, ?error, "a write of a share-partition's state failed");
+            tracing::debug!(share_partition = %self.led.key, ?error, "a write of a share-partition's state failed");
             self.led.services.failed_writes.fetch_add(1, Ordering::Relaxed);
         }
         let end_write = match answer {

@@ -179,7 +179,7 @@ impl ShareStateClient {
                     .note_refused_topic(SHARE_STATE_TOPIC, &format!("{reason}; {advice}"));
             }
             if self.warnings.is_due(&reason, Instant::now()) {
-                logging::warn!(
+                tracing::warn!(
                     topic = SHARE_STATE_TOPIC,
                     reason,
                     share.coordinator.state.topic.replication.factor = self.config.topic_replication_factor,

@@ -154,7 +154,7 @@ impl Patient {
         for damage in damage.iter().filter(|_| self.failures > DIVERGED_ATTEMPTS) {
             if self.logged.insert(damage.offsets.start, true) != Some(true) {
                 repair.report_event("can't repair damaged records", true);
-                logging::error!(
+                tracing::error!(
                     partition = %self.partition.name(), first_offset = %damage.offsets.start,
                     end_offset = %damage.offsets.end, reason = %why, effect = "consumers stop at these offsets",
                     hint = "run klamm cluster describe", "damaged records can't be repaired"
@@ -172,7 +172,7 @@ impl Patient {
             self.logged.insert(damage.offsets.start, is_logged.unwrap_or(false));
             if is_logged.is_none() {
                 has_news = true;
-                logging::warn!(
+                tracing::warn!(
                     partition = %self.partition.name(), segment_base_offset = %damage.segment,
                     byte_position = damage.bytes.start, first_offset = %damage.offsets.start,
                     end_offset = %damage.offsets.end, reason = damage.reason,

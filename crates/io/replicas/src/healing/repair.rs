@@ -145,7 +145,7 @@ impl<'a> Repair<'a> {
             return Err(changed());
         }
         self.replicas.shared().metrics.repaired_segments.inc();
-        logging::info!(partition = %partition.name(), segment_base_offset = %segment, "repaired a damaged segment");
+        tracing::info!(partition = %partition.name(), segment_base_offset = %segment, "repaired a damaged segment");
         if self.skipped.len() > skipped_before {
             self.report_event("gave up damaged records", true);
         } else {

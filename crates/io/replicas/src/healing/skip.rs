@@ -42,7 +42,7 @@ impl ReplicaManager {
                 break;
             }
             for offsets in repair.skipped {
-                logging::warn!(partition = %partition.name(), first_offset = %offsets.start, end_offset = %offsets.end,
+                tracing::warn!(partition = %partition.name(), first_offset = %offsets.start, end_offset = %offsets.end,
                     "skipped damaged records at an operator's request");
                 response.skipped.push(partition.finding(offsets));
             }

@@ -189,7 +189,7 @@ pub(super) fn load(
     // after a clean shutdown is complete.
     let is_copy = !last_end.clean && directory.is_copy()?;
     if is_copy {
-        logging::warn!(
+        tracing::warn!(
             path = %directory.path().display(),
             effect = "the broker assumes an unclean shutdown",
             "the log directory was copied while a broker was running"
@@ -235,7 +235,7 @@ pub(super) fn load(
     for place in &irregular {
         if directory.is_left(&place.partition)? {
             // The log was moving to another data directory, which may hold the newer copy (MOVE-3 of `storage`).
-            logging::warn!(path = %place.path.display(), "ignoring a log that has moved to another log directory");
+            tracing::warn!(path = %place.path.display(), "ignoring a log that has moved to another log directory");
         } else {
             places.push(place);
         }
@@ -349,7 +349,7 @@ fn unmark_after_loss(directory: &LogDirectory, lost: &[&TopicPartition]) -> Resu
     let Some(first) = lost.iter().min() else {
         return Ok(false);
     };
-    logging::warn!(
+    tracing::warn!(
         path = %directory.path().display(),
         log_count = lost.len(),
         first_partition = %first,
@@ -378,7 +378,7 @@ fn open_place(
     now: TimestampMs,
 ) -> Result<Option<OpenedPlace>, LogManagerError> {
     let Some(topic_id) = place.topic_id else {
-        logging::warn!(path = %place.path.display(), "ignoring a partition directory without a topic id");
+        tracing::warn!(path = %place.path.display(), "ignoring a partition directory without a topic id");
         return Ok(None);
     };
     let remembered = checkpoints.remembered(&place.partition, last_end, now);
@@ -388,7 +388,7 @@ fn open_place(
     };
     let log = match open_log(open, place, summary, id, &remembered) {
         Err(error) if error.is_passing() => {
-            logging::warn!(
+            tracing::warn!(
                 path = %place.path.display(),
                 %error,
                 effect = "the broker retries",

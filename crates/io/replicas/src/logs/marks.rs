@@ -62,7 +62,7 @@ impl LogManager {
         if let Ok(directory) = self.open_directory(at)
             && let Err(error) = directory.remove_incarnation()
         {
-            logging::warn!(
+            tracing::warn!(
                 path = %self.path(at).display(),
                 %error,
                 effect = "after a restart, replicas that lost records may count as in sync",

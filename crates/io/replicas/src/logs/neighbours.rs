@@ -23,7 +23,7 @@ impl LogManager {
             *self.unreadable_neighbours.lock() = absent;
             return Ok(false);
         }
-        logging::warn!(
+        tracing::warn!(
             directory_ids = Vec::from_iter(absent).join(", "),
             effect = "partitions whose only copy is there stay offline",
             hint = "check log.dirs, and that all disks are mounted",

@@ -116,7 +116,7 @@ impl LogManager {
     pub(crate) fn discard(&self, at: usize, log: &SetAsideLog) -> Result<(), LogManagerError> {
         self.open_directory(at)?.discard(&log.path)?;
         self.forget_set_aside(&log.path);
-        logging::info!(path = %log.path.display(), size_bytes = log.size_bytes, "discarded a log that was set aside");
+        tracing::info!(path = %log.path.display(), size_bytes = log.size_bytes, "discarded a log that was set aside");
         Ok(())
     }
 

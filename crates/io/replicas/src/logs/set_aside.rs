@@ -68,7 +68,7 @@ impl LogManager {
                 // Deleting these logs may be the only way to get room. Their notes claim no end offset.
                 Err(error) if error.is_passing() && (note.kept.is_some() || note.moved.is_some()) => {
                     let effect = "the log lacks its last records from before a power cut";
-                    logging::warn!(partition = %note.partition, %error, effect, "no room to replay a removed log");
+                    tracing::warn!(partition = %note.partition, %error, effect, "no room to replay a removed log");
                     true
                 }
                 replayed => replayed.map_err(|error| failure = Some(error)).is_ok(),
@@ -296,7 +296,7 @@ fn warn_of(logs: &[SetAsideLog]) {
         groups.entry(key).or_default().push(log);
     }
     for ((topic, reason), logs) in groups {
-        logging::warn!(
+        tracing::warn!(
             %topic,
             partition_count = logs.len(),
             first_path = logs.first().map(|log| log.path.display().to_string()),

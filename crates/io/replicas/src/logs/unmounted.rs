@@ -31,7 +31,7 @@ impl LogManager {
             let (topic, partition) = (left.topic.clone(), id.partition);
             directory.release_name(&types::TopicPartition { topic, partition });
         }
-        logging::warn!(
+        tracing::warn!(
             ignored_path = %left.log.directory().display(),
             ignored_leader_epoch = left.log.latest_epoch().map(|epoch| epoch.0),
             ignored_log_end_offset = %left.log.log_end_offset(),
@@ -47,7 +47,7 @@ impl LogManager {
             .journal(at)
             .and_then(|it| Ok(it.release(&[(id, &note.partition)])?));
         if let Err(error) = released.and_then(|()| self.set_paths_aside(at, &[(path, note)])) {
-            logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
+            tracing::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
         }
         kept
     }

@@ -127,7 +127,7 @@ impl LogManager {
         if !self.awaits_rewriting(at)
             && let Err(error) = self.catch_up(at)
         {
-            logging::warn!(
+            tracing::warn!(
                 path = %self.path(at).display(),
                 %error,
                 effect = "the next startup assumes an unclean shutdown",

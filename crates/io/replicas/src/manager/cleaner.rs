@@ -192,7 +192,7 @@ impl ReplicaManager {
         for partition in candidates {
             if let Err(error) = partition.roll_for_cleaning() {
                 if self.cleaner.failures.is_due() {
-                    logging::warn!(partition = %partition.name(), %error, "failed to roll the segment for compaction");
+                    tracing::warn!(partition = %partition.name(), %error, "failed to roll the segment for compaction");
                 }
                 continue;
             }
@@ -212,7 +212,7 @@ impl ReplicaManager {
         {
             let path = self.logs.path(directory).display();
             if self.cleaner.failures.is_due() {
-                logging::warn!(%path, %error, effect = "compaction is postponed", "failed to write the checkpoint files");
+                tracing::warn!(%path, %error, effect = "compaction is postponed", "failed to write the checkpoint files");
             }
             due.clear();
         }
@@ -289,7 +289,7 @@ impl Partition {
                 }
                 metrics.cleaner_read_bytes.inc_by(before);
                 metrics.cleaner_written_bytes.inc_by(after);
-                logging::debug!(partition = %self.name(), bytes_before = before, bytes_after = after,
+                tracing::debug!(partition = %self.name(), bytes_before = before, bytes_after = after,
                     "compacted segments");
                 Ok(Passed::Worked(0))
             }
@@ -300,7 +300,7 @@ impl Partition {
                 // segments that the checkpoint records as compacted (CLEAN-6 of `storage`).
                 let synced = self.flush()?;
                 self.check_backlog(synced)?;
-                logging::debug!(partition = %self.name(), %end, "compaction pass finished");
+                tracing::debug!(partition = %self.name(), %end, "compaction pass finished");
                 Ok(if cleaning.is_partial {
                     Passed::Partial
                 } else {
@@ -316,7 +316,7 @@ impl Partition {
             self.report_fault(error);
         } else if error.is_full() {
             if !self.wants_room_to_clean(true) {
-                logging::warn!(
+                tracing::warn!(
                     partition = %self.name(),
                     %error,
                     "the disk is too full to compact the log, retrying later"
@@ -324,10 +324,10 @@ impl Partition {
             }
         } else if matches!(error, LogError::Storage { .. } | LogError::Poisoned { .. }) {
             if failures.is_due() {
-                logging::warn!(partition = %self.name(), %error, "compaction failed with a storage error");
+                tracing::warn!(partition = %self.name(), %error, "compaction failed with a storage error");
             }
         } else {
-            logging::error!(
+            tracing::error!(
                 partition = %self.name(),
                 %error,
                 effect = "the log grows until its configuration changes or the broker restarts",

@@ -308,7 +308,7 @@ impl ReplicaManager {
                 } else {
                     "the replica is offline"
                 };
-                logging::warn!(%topic, partition = %id.partition, %error, effect, "failed to create the replica's log");
+                tracing::warn!(%topic, partition = %id.partition, %error, effect, "failed to create the replica's log");
                 if error.is_full() {
                     self.missing.lock().insert(id);
                 } else {

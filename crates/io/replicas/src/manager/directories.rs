@@ -163,7 +163,7 @@ impl ReplicaManager {
         let health = self.logs.health(directory);
         for partition in self.partitions_in(directory) {
             if let Err(error) = partition.apply_retention() {
-                logging::debug!(partition = %partition.id(), %error, "retention failed");
+                tracing::debug!(partition = %partition.id(), %error, "retention failed");
             }
             partition.renew_retention_point();
         }
@@ -183,7 +183,7 @@ impl ReplicaManager {
                 true
             }
             Err(error) => {
-                logging::debug!(%error, "the directory stays marked as full because its checkpoints could not be written");
+                tracing::debug!(%error, "the directory stays marked as full because its checkpoints could not be written");
                 false
             }
         }

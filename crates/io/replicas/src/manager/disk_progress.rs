@@ -64,7 +64,7 @@ async fn watch(replicas: Arc<ReplicaManager>) {
             if let Some(finding) = progress.finding(health) {
                 // The finding may be gone when an operator reads the alert.
                 if progress.logged.is_due() {
-                    logging::info!(reason = %finding.reason, "clients wait for the disk");
+                    tracing::info!(reason = %finding.reason, "clients wait for the disk");
                 }
                 findings.push(finding);
             }
@@ -103,9 +103,9 @@ fn on_stall_changed(health: &DirectoryHealth) {
     if health.is_stalled() {
         let effect = "replicas on working disks take its leaderships until it continues";
         let seconds = health.without_progress().as_secs();
-        logging::warn!(%path, effect, "the log directory is stalled: a write or sync hangs for {seconds} s");
+        tracing::warn!(%path, effect, "the log directory is stalled: a write or sync hangs for {seconds} s");
     } else {
-        logging::info!(%path, "the log directory is no longer stalled");
+        tracing::info!(%path, "the log directory is no longer stalled");
     }
 }
 

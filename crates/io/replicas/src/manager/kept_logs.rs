@@ -110,7 +110,7 @@ impl ReplicaManager {
         for room in self.rooms().await {
             let (volume, topics) = (&room.volume, room.lacking_for(&room.topics(image, kept)));
             for topic in topics.iter().filter_map(|id| image.kept_topic(*id)) {
-                logging::info!(topic = %topic.name, free_bytes = volume.disk.free, free_inodes = room.files.free_inodes,
+                tracing::info!(topic = %topic.name, free_bytes = volume.disk.free, free_inodes = room.files.free_inodes,
                     "discarding the logs of a deleted topic for lack of space");
             }
             let lacks_room = |(at, log): &mut Placed| {
@@ -183,7 +183,7 @@ impl ReplicaManager {
         });
         let done = self.unless_offline(at, job).await?;
         if let Err(error) = &done {
-            logging::warn!(%error, "failed to sync or discard the log of a deleted topic");
+            tracing::warn!(%error, "failed to sync or discard the log of a deleted topic");
         }
         done.ok()
     }

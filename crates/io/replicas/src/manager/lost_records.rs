@@ -48,7 +48,7 @@ impl ReplicaManager {
             if let Some(Err(error)) = &kept
                 && partition.failures.is_due()
             {
-                logging::warn!(partition = %partition.name(), %error, effect = "the replica stays out of sync, and retries",
+                tracing::warn!(partition = %partition.name(), %error, effect = "the replica stays out of sync, and retries",
                     "failed to set the records aside that the leader lacks");
             }
             replicas.report_set_aside();

@@ -260,7 +260,7 @@ async fn delete_files(replicas: Arc<ReplicaManager>, mut deletions: mpsc::Receiv
                 None => (replicas.pool(), None),
             };
             if let Some(Err(error)) = pool.run(move || deletion.run()).await {
-                logging::warn!(%error, effect = "the next startup retries", "failed to delete segment files");
+                tracing::warn!(%error, effect = "the next startup retries", "failed to delete segment files");
             }
         });
     }

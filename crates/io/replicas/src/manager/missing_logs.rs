@@ -32,7 +32,7 @@ impl ReplicaManager {
         let MissingLogs { copied, offline, lost } = self.missing_logs(image);
         let empty_directories = self.logs.empty_directories().join(", ");
         if !copied.is_empty() {
-            logging::warn!(
+            tracing::warn!(
                 partition_count = copied.len(),
                 examples = first(&copied),
                 empty_directories,
@@ -44,7 +44,7 @@ impl ReplicaManager {
             self.report_missing_disk(&offline);
         }
         if !lost.is_empty() {
-            logging::warn!(
+            tracing::warn!(
                 partition_count = lost.len(),
                 examples = first(&lost),
                 empty_directories,
@@ -61,7 +61,7 @@ impl ReplicaManager {
             directories.extend(self.logs.healths().map(|it| it.path().display().to_string()));
         }
         let (directories, examples) = (directories.join(", "), first(partitions));
-        logging::warn!(
+        tracing::warn!(
             partition_count = partitions.len(),
             examples,
             directories,

@@ -252,7 +252,7 @@ impl ReplicaManager {
             Some(Ok(Some(removal))) => self.remove_later(at, vec![(delay, removal)]),
             Some(Ok(None)) | None => {}
             Some(Err(error)) => {
-                logging::warn!(%error, effect = "the broker retries", "failed to settle the log of a moved replica");
+                tracing::warn!(%error, effect = "the broker retries", "failed to settle the log of a moved replica");
                 return false;
             }
         }

@@ -333,7 +333,7 @@ impl ReplicaManager {
     }
 
     fn warn_of_failure(&self, moving: &Move, from: usize, error: &dyn std::fmt::Display) {
-        logging::warn!(
+        tracing::warn!(
             partition = %moving.partition.name(),
             old_directory = %self.logs.path(from).display(),
             new_directory = %self.logs.path(moving.to).display(),
@@ -345,7 +345,7 @@ impl ReplicaManager {
     async fn abandon(&self, moving: &Move, copy: LogCopy) {
         let abandoned = self.pool_of(moving.to).run(move || copy.abandon());
         if let Some(Err(error)) = self.unless_offline(moving.to, abandoned).await {
-            logging::warn!(partition = %moving.partition.name(), %error, effect = "the next startup retries",
+            tracing::warn!(partition = %moving.partition.name(), %error, effect = "the next startup retries",
                 "failed to delete an abandoned future replica");
         }
     }
@@ -387,14 +387,14 @@ impl ReplicaManager {
     async fn leave(self: &Arc<Self>, moving: &Move, from: usize, name: TopicPartition, flushes: FlushesEnd) {
         let (to, partition) = (moving.to, &moving.partition);
         let paths = (self.logs.path(from).display(), self.logs.path(to).display());
-        logging::info!(partition = %name, old_directory = %paths.0, new_directory = %paths.1,
+        tracing::info!(partition = %name, old_directory = %paths.0, new_directory = %paths.1,
             "moved a replica to another log directory");
         if !self.logs.health(to).is_offline() {
             let (replicas, topic_id) = (Arc::clone(self), partition.id().topic_id);
             let retire = move || {
                 flushes.run();
                 if let Err(error) = replicas.write_checkpoints(from) {
-                    logging::warn!(partition = %name, %error, "failed to update the old log directory's checkpoint files");
+                    tracing::warn!(partition = %name, %error, "failed to update the old log directory's checkpoint files");
                 }
                 replicas.logs.retire(from, &[(name, topic_id)])
             };

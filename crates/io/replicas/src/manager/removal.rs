@@ -196,7 +196,7 @@ impl ReplicaManager {
             deleted.entry(&name.topic).or_default().push(name.partition.0);
         }
         for (topic, partitions) in deleted {
-            logging::info!(%topic, ?partitions, "deleting logs of deleted topics or moved replicas");
+            tracing::info!(%topic, ?partitions, "deleting logs of deleted topics or moved replicas");
         }
         retiring
     }
@@ -410,7 +410,7 @@ impl ReplicaManager {
                 };
                 let removed = replicas.pool_of(directory).run(remove).await;
                 if let Some(Err(error)) = removed {
-                    logging::warn!(%error, effect = "the next startup retries", "failed to delete a partition directory");
+                    tracing::warn!(%error, effect = "the next startup retries", "failed to delete a partition directory");
                 }
             }
         });
@@ -440,7 +440,7 @@ fn kept_note(fate: LogFate, end: Option<Offset>, is_promised: bool) -> Option<Ke
 }
 
 fn not_renamed(error: impl std::fmt::Display) -> Option<DirectoryRemoval> {
-    logging::warn!(%error, "failed to rename a partition directory for deletion");
+    tracing::warn!(%error, "failed to rename a partition directory for deletion");
     None
 }
 

@@ -137,10 +137,10 @@ impl ReplicaManager {
         let replicas = Arc::clone(&self);
         let restored = self.pool_of(at).run(move || replicas.restore(at, &claimed));
         match self.unless_offline(at, restored).await {
-            Some(Ok(())) => logging::info!(log_count = ids.len(), "took back logs that were set aside"),
+            Some(Ok(())) => tracing::info!(log_count = ids.len(), "took back logs that were set aside"),
             Some(Err(error)) => {
                 let effect = "the replicas are offline until the broker restarts";
-                logging::warn!(%error, effect, "failed to take back logs that were set aside");
+                tracing::warn!(%error, effect, "failed to take back logs that were set aside");
                 self.mark_offline(ids);
             }
             None => self.mark_offline(ids),

@@ -33,7 +33,7 @@ pub(super) async fn check_retention(replicas: Arc<ReplicaManager>, directory: us
                 if let Err(error) = partition.apply_retention()
                     && failures.is_due()
                 {
-                    logging::warn!(partition = %partition.name(), %error, "failed to delete expired segments");
+                    tracing::warn!(partition = %partition.name(), %error, "failed to delete expired segments");
                 }
             }
         };

@@ -47,14 +47,14 @@ impl RoleNews {
     /// Logs one line for the new leaderships and one for the ISR changes, if there are any.
     pub(super) fn log(&self) {
         if self.led.count > 0 {
-            logging::info!(
+            tracing::info!(
                 partition_count = self.led.count,
                 examples = self.led.first.join(" "),
                 "became leader of partitions"
             );
         }
         if self.isr.count > 0 {
-            logging::info!(
+            tracing::info!(
                 partition_count = self.isr.count,
                 examples = self.isr.first.join("; "),
                 "in-sync replicas changed"

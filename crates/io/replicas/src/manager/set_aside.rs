@@ -60,7 +60,7 @@ impl ReplicaManager {
         self.report_set_aside();
         self.has_set_aside.notify_one();
         if let Some(Err(error)) = &done {
-            logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
+            tracing::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
             // The replay of an unopened log may lack a file descriptor (UNOPENED-3). A full disk retries when it has room.
             let is_due = error.is_passing() && !self.logs.health(directory).is_full();
             self.retries_missing.fetch_or(is_due, Ordering::AcqRel);

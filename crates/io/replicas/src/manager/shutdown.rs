@@ -37,7 +37,7 @@ impl ReplicaManager {
             Some(Err(error)) => error.to_string(),
             None => "its disk has stalled or failed".to_owned(),
         };
-        logging::warn!(path = %self.logs.path(directory).display(), %error, "failed to close the log directory cleanly");
+        tracing::warn!(path = %self.logs.path(directory).display(), %error, "failed to close the log directory cleanly");
     }
 
     fn close_directory(&self, directory: usize, threads: usize) -> Result<(), LogManagerError> {
@@ -51,7 +51,7 @@ impl ReplicaManager {
         }
         let has_unused = self.found.lock().values().any(|log| log.directory == directory);
         if has_unused || self.logs.has_unopened(directory) || self.postponed.is_running() {
-            logging::info!(
+            tracing::info!(
                 path = %self.logs.path(directory).display(),
                 effect = "the next startup recovers the logs",
                 "the broker stops before all logs of the directory were in use"

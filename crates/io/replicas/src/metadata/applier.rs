@@ -64,7 +64,7 @@ async fn apply(
         if !chunk.snapshot {
             snapshot = None;
             if let Err(error) = publish_batch(&publisher, offset, chunk.records).await {
-                logging::info!(%error, "a metadata batch could not be applied, requesting it again");
+                tracing::info!(%error, "a metadata batch could not be applied, requesting it again");
                 misfits.send_modify(|count| *count += 1);
             }
             continue;
@@ -78,7 +78,7 @@ async fn apply(
             match replay_snapshot(offset, snapshot.take().unwrap_or_default()).await {
                 Ok(image) => publisher.publish_snapshot(image).await,
                 Err(error) => {
-                    logging::info!(%error, "a metadata snapshot could not be applied, requesting it again");
+                    tracing::info!(%error, "a metadata snapshot could not be applied, requesting it again");
                     misfits.send_modify(|count| *count += 1);
                 }
             }

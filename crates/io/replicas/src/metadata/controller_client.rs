@@ -281,7 +281,7 @@ impl ControllerClient {
         match error {
             NetworkError::Timeout { .. } => return Err(ControllerError::Unknown("no response in time".to_owned())),
             NetworkError::Refused { reason, .. } => {
-                logging::warn!(%address, reason, "a controller refused this broker's metadata change");
+                tracing::warn!(%address, reason, "a controller refused this broker's metadata change");
             }
             NetworkError::Unreachable { .. } => {
                 self.active.lock().take_if(|active| *active == *address);

@@ -53,7 +53,7 @@ impl ControllerSearch {
             return Some(reason.clone());
         }
         if !std::mem::replace(&mut self.has_met_stranger, true) {
-            logging::warn!(reason, "one of the configured controllers belongs to another cluster");
+            tracing::warn!(reason, "one of the configured controllers belongs to another cluster");
         }
         None
     }

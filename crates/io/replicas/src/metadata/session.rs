@@ -156,7 +156,7 @@ impl BrokerSession {
                 for address in &candidates {
                     self.network.resolve_again(address);
                 }
-                logging::warn!(
+                tracing::warn!(
                     errors_by_controller = controllers,
                     "no active controller found, trying again"
                 );
@@ -173,7 +173,7 @@ impl BrokerSession {
         if is_registered || !std::mem::take(&mut self.broker.accepts_metadata_loss) {
             return false;
         }
-        logging::warn!(
+        tracing::warn!(
             reason,
             effect = "the broker sets all its logs aside",
             hint = "run `klamm log rescue`, and remove klamm.accept.metadata.loss",
@@ -258,7 +258,7 @@ impl BrokerSession {
             state.broker_epoch = Some(epoch);
             state.open = true;
         });
-        logging::info!(controller = %address, broker_epoch = %epoch, "opened the session with the active controller");
+        tracing::info!(controller = %address, broker_epoch = %epoch, "opened the session with the active controller");
         let every = Duration::from_millis(u64::from(accepted.heartbeat_interval_ms.max(10)));
         let ended = self.serve(address, tx, rx, every).await;
         self.state.send_modify(|state| state.open = false);
@@ -275,7 +275,7 @@ impl BrokerSession {
                 if self.state.borrow().broker_epoch.is_none()
                     && self.search.duplicate_for(address) < self.broker.duplicate_wait =>
             {
-                logging::debug!(message, "registration refused, trying again");
+                tracing::debug!(message, "registration refused, trying again");
                 Ended::Retry
             }
             ErrorCode::InconsistentClusterId => Ended::Stranger(message.to_owned()),
@@ -284,7 +284,7 @@ impl BrokerSession {
             | ErrorCode::UnsupportedVersion
             | ErrorCode::DuplicateBrokerRegistration => Ended::Rejected(code, message.to_owned()),
             _ => {
-                logging::warn!(
+                tracing::warn!(
                     error_code = %code,
                     reason = message,
                     "the controller refused this broker's session, trying again"
@@ -299,7 +299,7 @@ impl BrokerSession {
             if self.refused_addresses.len() < self.broker.registration.listeners.len()
                 && self.refused_addresses.insert(address.clone())
             {
-                logging::warn!(
+                tracing::warn!(
                     address,
                     hint = "check advertised.listeners",
                     "the active controller can't reach this broker's advertised address"
@@ -430,7 +430,7 @@ impl BrokerSession {
                 silent_beats = 0;
             }
             if every * silent_beats > every * UNANSWERED_BEATS + slack.max(self.identity.delays().own_slack()) {
-                logging::info!(
+                tracing::info!(
                     unanswered_heartbeats = silent_beats,
                     effect = "the broker tries the other controllers",
                     "the active controller doesn't answer heartbeats"

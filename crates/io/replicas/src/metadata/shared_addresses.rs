@@ -36,7 +36,7 @@ impl ImageListener for SharedAddressWatch {
         let shared = shared_addresses(image, self.local);
         let before = std::mem::replace(&mut *self.known.lock(), shared.clone());
         for SharedAddress { address, other } in shared.difference(&before) {
-            logging::warn!(
+            tracing::warn!(
                 address,
                 other_broker_id = %other,
                 effect = "clients reach only one of the two brokers",

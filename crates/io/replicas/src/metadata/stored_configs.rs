@@ -20,7 +20,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
         let is_own = matches!(resource, ConfigResource::Topic(name) if name.as_str().starts_with("__"));
         for (key, value) in image.config(resource) {
             if let Some(reason) = stored_value_error(resource, key, value) {
-                logging::warn!(
+                tracing::warn!(
                     resource = %entity(resource),
                     %reason,
                     hint = "set it again or delete it",
@@ -36,7 +36,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
     for (instead, Idle { keys, entities }) in idle {
         let keys = Vec::from_iter(keys).join(", ");
         let (first, others) = (entities.first(), entities.len().saturating_sub(1));
-        logging::warn!(
+        tracing::warn!(
             keys,
             first_resource = first,
             other_resource_count = others,

@@ -129,7 +129,7 @@ impl Partition {
 
     /// Moves the log start offset past records that are missing at the start of every replica. Blocks on the disk.
     pub(crate) fn give_up_start(&self, start: Offset) -> Result<(), LogError> {
-        logging::warn!(partition = %self.name(), new_log_start_offset = %start,
+        tracing::warn!(partition = %self.name(), new_log_start_offset = %start,
             "no replica has the segments that are missing at the start of the log");
         let now = self.shared.clock.now();
         self.with_log(|log| log.note_lost_below(start))?;
@@ -188,7 +188,7 @@ impl Partition {
             Role::Follower(follower) if follower.leader_epoch == leader_epoch => follower.follow = None,
             Role::Follower(_) | Role::Leader(_) => return Ok(false),
         }
-        logging::info!(partition = %self.name(), new_log_start_offset = %log_start,
+        tracing::info!(partition = %self.name(), new_log_start_offset = %log_start,
             reason = "the damaged records can't be copied on their own", "copying the whole log from the leader");
         // `start_anew` has reported a failure of the disk.
         Ok(self.start_anew(&mut state, log_start).is_ok())

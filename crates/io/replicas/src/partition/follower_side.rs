@@ -169,7 +169,7 @@ impl Partition {
     /// The batches are invalid or out of order, this replica no longer follows, or the write failed. Nothing was
     /// appended.
     pub(crate) fn on_push(&self, follow_id: FollowId, push: &Push) -> Result<PushOutcome, PushError> {
-        logging::trace!(id = %self.id, follow = push.follow_id, base = push.base_offset, bytes = push.records.len(),
+        tracing::trace!(id = %self.id, follow = push.follow_id, base = push.base_offset, bytes = push.records.len(),
             high_watermark = push.high_watermark, "received batches from the leader");
         let now = self.shared.clock.now();
         let written = self.write_push(follow_id, push, now);

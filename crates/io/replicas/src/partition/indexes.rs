@@ -36,7 +36,7 @@ impl Partition {
                 Err(error) if error.is_passing() => {}
                 Err(error) => {
                     self.report_fault(&error);
-                    logging::warn!(partition = %self.name(), %error, "failed to rebuild a segment's indexes");
+                    tracing::warn!(partition = %self.name(), %error, "failed to rebuild a segment's indexes");
                 }
             }
         }

@@ -321,7 +321,7 @@ impl Partition {
                     // The follower's next offset is now below the log start offset, or the log is unreadable at that
                     // offset.
                     if !matches!(error, LogError::OffsetOutOfRange { .. }) && self.failures.is_due() {
-                        logging::warn!(partition = %self.name(), %error, "reading records for a follower failed");
+                        tracing::warn!(partition = %self.name(), %error, "reading records for a follower failed");
                     }
                     self.report_fault(&error);
                     state.unfollow(stream, follow_id);

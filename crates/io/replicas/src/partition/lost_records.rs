@@ -57,7 +57,7 @@ impl Partition {
         let (partition, first_offset, last_offset) = (self.name(), lost.start.0, lost.end.0 - 1);
         let effect = "this replica sets the records aside, and then follows the leader";
         if unclean_election {
-            logging::warn!(
+            tracing::warn!(
                 partition,
                 first_offset,
                 last_offset,
@@ -65,7 +65,7 @@ impl Partition {
                 "the leader lacks committed records after an unclean election"
             );
         } else if is_mirrored {
-            logging::warn!(
+            tracing::warn!(
                 partition,
                 first_offset,
                 last_offset,
@@ -73,7 +73,7 @@ impl Partition {
                 "the leader of a mirrored partition has dropped committed records"
             );
         } else {
-            logging::error!(
+            tracing::error!(
                 partition,
                 first_offset,
                 last_offset,

@@ -155,7 +155,7 @@ impl Partition {
             && self.failures.is_due()
             && (!self.shared.findings.are_many() || self.shared.stuck_followers.is_due())
         {
-            logging::warn!(partition = name, %leader, log_end_offset = %log_end, reason, "replication makes no progress");
+            tracing::warn!(partition = name, %leader, log_end_offset = %log_end, reason, "replication makes no progress");
         }
         let finding = Finding {
             topic: self.topic.to_string(),

@@ -180,7 +180,7 @@ impl Partition {
         if state.mirroring != Mirroring::Never {
             leader.lead_mirror();
         }
-        logging::debug!(partition = %self.name(), epoch = %registration.leader_epoch,
+        tracing::debug!(partition = %self.name(), epoch = %registration.leader_epoch,
             log_end_offset = %state.log.log_end_offset(), "became leader");
         state.role = Role::Leader(Box::new(leader));
         self.share_log_start(state);

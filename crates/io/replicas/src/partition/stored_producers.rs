@@ -137,7 +137,7 @@ impl Partition {
         if state.retired {
             return Ok(());
         }
-        logging::warn!(%error, "replaying the producer states, because a file of them is damaged");
+        tracing::warn!(%error, "replaying the producer states, because a file of them is damaged");
         // A follower's next request asks for the states of deleted batches (PID-9).
         state.end_follow();
         self.on_disk(|| state.log.replay_all_producers(self.shared.clock.now()))

@@ -75,7 +75,7 @@ impl Partition {
             answer.unclean_election,
         )?;
         if target < state.log.log_end_offset() {
-            logging::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
+            tracing::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
                 target_offset = %target, "truncating to the offset where this log diverges from the leader's");
         }
         // After a mirror's cut, the logs may also differ below the leader's log start. A transaction that is open there
@@ -109,7 +109,7 @@ impl Partition {
             self.check_kept(&mut state, Offset::ZERO, log_start, answer.unclean_election)?;
         }
         let reason = answer.outdated.then_some("the log is too old to be completed");
-        logging::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
+        tracing::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
             new_log_start_offset = %log_start, reason,
             "truncating the whole log, continuing at the leader's log start offset");
         let cut = self.start_anew(&mut state, log_start)?;

@@ -115,7 +115,7 @@ impl Maker {
                 }
                 Ok(()) => {
                     if self.failures > PATIENCE {
-                        logging::info!("restore points are complete again");
+                        tracing::info!("restore points are complete again");
                     }
                     (self.failures, self.overruns) = (0, 0);
                     tier.report(TASK, None);
@@ -151,9 +151,9 @@ impl Maker {
     /// Returns the wait for the next attempt.
     fn on_failure(&mut self, tier: &Tier, failure: &Failure) -> Duration {
         if self.failures % WARN_EVERY == PATIENCE {
-            logging::warn!(reason = %failure, "no complete restore point, retrying");
+            tracing::warn!(reason = %failure, "no complete restore point, retrying");
         } else {
-            logging::debug!(reason = %failure, "no complete restore point, retrying");
+            tracing::debug!(reason = %failure, "no complete restore point, retrying");
         }
         if self.failures >= PATIENCE {
             tier.report(TASK, Some(format!("no complete restore point: {failure}")));
@@ -175,7 +175,7 @@ impl Maker {
             self.leaders = leaders;
         }
         if accepted_loss.is_some_and(|sequence| self.last.point.accept_loss(sequence)) {
-            logging::warn!(
+            tracing::warn!(
                 effect = "the earlier restore points expire",
                 "the operator has accepted the loss of records"
             );
@@ -262,7 +262,7 @@ impl Maker {
                     break;
                 }
                 Err(error @ (BucketError::Missing(_) | BucketError::Damaged { .. })) => {
-                    logging::warn!(%error, "a restore point can't be read, journaling its records again");
+                    tracing::warn!(%error, "a restore point can't be read, journaling its records again");
                 }
                 Err(error) => return Err(error.into()),
             }
@@ -297,7 +297,7 @@ impl Maker {
             .put(&name, ::tier::encode_compressed(point, COMPRESSED_BYTES))
             .await?;
         let (journals, pause_us) = (point.journals.len(), self.last.pause.as_micros());
-        logging::debug!(name, journals, pause_us, "wrote a restore point");
+        tracing::debug!(name, journals, pause_us, "wrote a restore point");
         if point.is_complete {
             self.complete_ms = point.time_ms;
         }
@@ -350,7 +350,7 @@ fn show_loss(tier: &Tier, loss: Option<&CopyLoss>) {
         let (count, named) = (loss.partitions.len(), named.join(", "));
         let reason = format!("{count} partition(s) have lost records, among them {named}; {kept}");
         if tier.warnings.is_due(&reason, Instant::now()) {
-            logging::error!(
+            tracing::error!(
                 reason,
                 effect = "new points are incomplete, and no object is deleted",
                 hint = "restore that point, or run `klamm bucket accept-loss`",

@@ -84,9 +84,9 @@ impl Tier {
         }
         let time = (made.time_ms != 0).then(|| RestoreChoice::time_text(TimestampMs(made.time_ms)));
         if made.failure.is_empty() {
-            logging::info!(time, "the stop has a complete restore point");
+            tracing::info!(time, "the stop has a complete restore point");
         } else {
-            logging::warn!(
+            tracing::warn!(
                 reason = made.failure,
                 incomplete_point = time,
                 effect = "a restore may lack the newest records",

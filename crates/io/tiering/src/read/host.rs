@@ -79,7 +79,7 @@ impl Host for BrokerHost {
             reason: error.to_string(),
             ..Finding::default()
         };
-        logging::warn!(topic = %source.topic, partition = source.id.partition.0, offset = %offsets.start, %error,
+        tracing::warn!(topic = %source.topic, partition = source.id.partition.0, offset = %offsets.start, %error,
             "failed to read records from the bucket");
         tier.report_all(&subject, &[finding]);
         let (host, downloads, id, is_lost) = (self.clone(), Arc::clone(downloads), source.id, lost.is_some());

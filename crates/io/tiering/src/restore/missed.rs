@@ -34,7 +34,7 @@ pub(crate) async fn report_missed(tier: Arc<Tier>) {
                  append ,ignore={generation} to that setting",
                 tier.config.url
             );
-            logging::warn!(reason, "the cluster wasn't restored from its bucket");
+            tracing::warn!(reason, "the cluster wasn't restored from its bucket");
             tier.report(SUBJECT, Some(reason));
         }
         sleep(PAUSE).await;

@@ -70,7 +70,7 @@ impl RestoredReplica {
 
     /// Lets the partition read its pieces from the bucket, like a tiered one.
     pub(super) fn leave_pieces(&mut self) {
-        logging::warn!(topic = %self.partition.topic(), partition = self.entry.index, size_bytes = self.mark.size_bytes,
+        tracing::warn!(topic = %self.partition.topic(), partition = self.entry.index, size_bytes = self.mark.size_bytes,
             effect = "its older records stay in the bucket, and are read from there",
             "the disk is too small for a restored partition");
         (self.mark.tiered_end, self.mark.tiered_epoch) = (self.mark.end_offset, self.mark.last_epoch);
@@ -246,7 +246,7 @@ impl RestoredReplica {
         };
         let losses = tier.with_log(&self.partition, work).await?;
         for skipped in &losses.skipped {
-            logging::warn!(
+            tracing::warn!(
                 topic = skipped.topic,
                 partition = skipped.partition,
                 first_offset = skipped.start_offset,
@@ -262,7 +262,7 @@ impl RestoredReplica {
         let (_, end) = self.partition.log_end();
         if end.0 < self.entry.end_offset {
             // No object is lost: the journals had all batches of these offsets.
-            logging::warn!(topic = %self.partition.topic(), partition = self.entry.index, log_end_offset = %end,
+            tracing::warn!(topic = %self.partition.topic(), partition = self.entry.index, log_end_offset = %end,
                 point_end_offset = self.entry.end_offset, effect = "these offsets are given out again",
                 hint = "check the groups' offsets", "the point's last offsets were compacted or skipped");
         }

@@ -23,7 +23,7 @@ impl Tier {
                 answer => return answer,
             };
             if self.warnings.is_due(SUBJECT, Instant::now()) {
-                logging::warn!(%error, "the restore has failed to read from the bucket, retrying");
+                tracing::warn!(%error, "the restore has failed to read from the bucket, retrying");
             }
             self.report(SUBJECT, Some(format!("{SUBJECT} waits, because {error}")));
             reported.get_or_insert_with(|| Reported(self));

@@ -99,7 +99,7 @@ impl Tier {
         let mut findings = self.skips.findings.lock().clone();
         findings.retain(|id, _| self.replicas.partition(*id).is_some_and(|it| self.is_unrestored(&it)));
         if let Some(first) = findings.values().next() {
-            logging::warn!(
+            tracing::warn!(
                 partition_count = findings.len(),
                 topic = first.topic,
                 reason = first.reason,

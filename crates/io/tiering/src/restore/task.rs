@@ -56,7 +56,7 @@ async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) {
     let point: Point = match tier.until_answered(|| bucket::load(&*tier.bucket, name)).await {
         Ok(point) => point,
         Err(error) => {
-            logging::warn!(%error, hint = "put the object back, or restore an earlier point", "the restore point is lost");
+            tracing::warn!(%error, hint = "put the object back, or restore an earlier point", "the restore point is lost");
             return tier.report(SUBJECT, Some(format!("{SUBJECT} waits, because {error}")));
         }
     };
@@ -79,7 +79,7 @@ async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) {
         };
         while !replicas.is_empty() {
             if urgency == Urgency::Large {
-                logging::warn!(
+                tracing::warn!(
                     partition_count = replicas.len(),
                     hint = "to serve ordinary topics at once, empty the disks and append ,lazy to klamm.bucket.restore",
                     "large partitions are offline until they are downloaded"

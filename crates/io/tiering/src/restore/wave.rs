@@ -53,7 +53,7 @@ pub(super) async fn restore(tier: &Tier, point: &Point, replicas: Vec<RestoredRe
         .collect();
     if !loaded.is_empty() && tier.replicas.finish_recovery(&loaded).await {
         wave.publish().await;
-        logging::info!(partition_count = loaded.len(), took = ?began.elapsed(), "restored partitions from the bucket");
+        tracing::info!(partition_count = loaded.len(), took = ?began.elapsed(), "restored partitions from the bucket");
     }
 }
 
@@ -69,7 +69,7 @@ impl Wave<'_> {
         if let Stop::Bucket(error) = stop {
             self.tier.skips.on_stopped(id, replica.finding(error));
         } else if self.tier.warnings.is_due("an interrupted load", Instant::now()) {
-            logging::warn!(topic = %replica.partition.topic(), partition = %id.partition, reason = %stop,
+            tracing::warn!(topic = %replica.partition.topic(), partition = %id.partition, reason = %stop,
                 hint = "if the disks are too small, empty them and append ,lazy to klamm.bucket.restore",
                 "the restore of a partition begins again");
         }

@@ -107,7 +107,7 @@ impl<'a> Drill<'a> {
             );
             match turn {
                 Ok(Turn::Whole { time, objects }) => {
-                    logging::info!(time_ms = time.0, objects, "read a restore point whole");
+                    tracing::info!(time_ms = time.0, objects, "read a restore point whole");
                     tier.metrics.on_point_read(time);
                     return;
                 }
@@ -117,7 +117,7 @@ impl<'a> Drill<'a> {
                 Ok(Turn::Unfinished { has_losses: false }) => retry = RETRY,
                 Ok(Turn::Unfinished { has_losses: true }) => {}
                 Err(error) => {
-                    logging::warn!(%error, "backup verification has failed to read the restore point, retrying");
+                    tracing::warn!(%error, "backup verification has failed to read the restore point, retrying");
                     sleep(wait).await;
                 }
             }
@@ -171,7 +171,7 @@ impl<'a> Drill<'a> {
         let unread_bytes: u64 = unread.iter().filter_map(NeededObject::size).sum();
         let days = unread_bytes / self.budget.bytes_per_second / 86_400;
         if days >= SLOW_DAYS {
-            logging::warn!(
+            tracing::warn!(
                 unread_bytes,
                 days,
                 hint = "raise klamm.bucket.drill.bytes.per.second well above the producers' rate",

@@ -103,7 +103,7 @@ impl<'a> DrillProgress<'a> {
         let saved = tier.bucket.put(&ledger_name(&tier.generation()), content).await;
         self.changed = saved.is_err().then(Instant::now);
         if let Err(error) = saved {
-            logging::warn!(%error, "failed to store the progress of backup verification");
+            tracing::warn!(%error, "failed to store the progress of backup verification");
         }
     }
 

@@ -38,7 +38,7 @@ pub(super) fn show_lost(tier: &Tier, subject: &str, lost: &[Lost]) {
         ..
     } in &findings
     {
-        logging::error!(topic, partition, reason, "the bucket has lost an object");
+        tracing::error!(topic, partition, reason, "the bucket has lost an object");
     }
     let shown = &tier.replicas.shared().findings;
     shown.set(FindingKind::BucketObjectLost, subject, findings);
@@ -68,7 +68,7 @@ pub(crate) async fn replace_lost(tier: &Arc<Tier>, lost: &[Lost]) {
     for (leader, suspects) in by_leader {
         let called = async { Peer::open(tier, leader).await?.call(Step::Suspects(suspects)).await };
         if let Err(failure) = called.await {
-            logging::warn!(reason = %failure, "failed to report lost objects to a leader");
+            tracing::warn!(reason = %failure, "failed to report lost objects to a leader");
         }
     }
 }

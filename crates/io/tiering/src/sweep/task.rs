@@ -47,7 +47,7 @@ async fn sweep_while_in_charge(tier: &Arc<Tier>) {
                 Ok(_) | Err(_) => (retry, interval.min(retry * 2)),
             };
             if let Err(failure) = &swept {
-                logging::warn!(reason = %failure, "failed to sweep the bucket, retrying");
+                tracing::warn!(reason = %failure, "failed to sweep the bucket, retrying");
             }
             let reason = swept
                 .err()
@@ -92,7 +92,7 @@ async fn sweep(tier: &Arc<Tier>, needs: &mut Needs) -> Result<usize, Failure> {
         tier.metrics.on_deleted(count);
         deleted += count;
     }
-    logging::info!(objects = listing.objects.len(), deleted, "swept the bucket");
+    tracing::info!(objects = listing.objects.len(), deleted, "swept the bucket");
     Ok(lost.len())
 }
 

@@ -173,7 +173,7 @@ impl LaneTask {
             Err(error) if error.is_damaged_log() => {
                 // Don't retry until the repair, a change of the leader or a new stream. Each retry would scan the
                 // damaged segment again.
-                logging::warn!(partition = %partition.name(), %error, "could not truncate the log to match the leader's log");
+                tracing::warn!(partition = %partition.name(), %error, "could not truncate the log to match the leader's log");
                 if let Some(followed) = self.followed.get(&id) {
                     let reason = format!("the log can't be truncated: {error}");
                     partition.on_setback(&followed.turn, Setback::Own(reason));
@@ -242,7 +242,7 @@ impl LaneTask {
             PushError::Refused(PushRefusal::OtherFollow) => self.follow(id, tx).await,
             PushError::DiskFull => {
                 // The leader removes the paused replica from the ISR.
-                logging::debug!(%id, effect = "replication pauses until there is space", "the log directory is full");
+                tracing::debug!(%id, effect = "replication pauses until there is space", "the log directory is full");
                 if let Some(followed) = self.followed.get_mut(&id) {
                     followed.lacks_room = true;
                     let setback = Setback::Shared(error.to_string().into());
@@ -264,7 +264,7 @@ impl LaneTask {
         let Some(followed) = self.followed.get(&id) else {
             return Ok(());
         };
-        logging::debug!(%id, reason, "replication pauses after a failure");
+        tracing::debug!(%id, reason, "replication pauses after a failure");
         let pause = followed.turn.partition.on_setback(&followed.turn, Setback::Own(reason));
         let pause = pause.max(crowd_pause(self.retries.len()));
         self.pause(id, pause, tx).await

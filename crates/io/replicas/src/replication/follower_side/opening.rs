@@ -27,7 +27,7 @@ impl FetcherShared {
         let mut link = match self.network.replication(&address, lane, fetcher, deadline).await {
             Ok(link) => link,
             Err(error) => {
-                logging::debug!(%leader, %error, "a replication stream could not be opened");
+                tracing::debug!(%leader, %error, "a replication stream could not be opened");
                 return None;
             }
         };
@@ -64,7 +64,7 @@ impl FetcherShared {
     /// Makes the next streams of the route use new connections (REPL-5).
     pub(super) fn reconnect(&self, route: Route) {
         let Route { leader, fetcher, .. } = route;
-        logging::info!(%leader, fetcher, "replacing the replication connection after a cut of the network");
+        tracing::info!(%leader, fetcher, "replacing the replication connection after a cut of the network");
         if let Some(address) = self.address_of(leader) {
             self.network.forget_connections(&address, fetcher);
         }

@@ -239,7 +239,7 @@ impl FollowerStream {
             replicas.sent(sending, &partition, self.replica, &push);
             self.in_flight.fetch_add(length, Ordering::AcqRel);
             if length > self.largest_batch {
-                logging::warn!(
+                tracing::warn!(
                     partition = %partition.name(),
                     follower_id = %self.replica,
                     size_bytes = length,

@@ -125,7 +125,7 @@ async fn send(
     let response = match controller.request(Request::AlterPartition(request), DEADLINE).await {
         Ok(response) if response.error_code == 0 => response,
         Ok(response) => {
-            logging::debug!(
+            tracing::debug!(
                 code = response.error_code,
                 message = response.error_message,
                 "the controller refused the ISR changes"
@@ -133,7 +133,7 @@ async fn send(
             return;
         }
         Err(error) => {
-            logging::debug!(%error, "the controller didn't answer the proposed ISR changes");
+            tracing::debug!(%error, "the controller didn't answer the proposed ISR changes");
             return;
         }
     };
@@ -150,7 +150,7 @@ async fn send(
             waiting.insert(id, Some(MetadataOffset(response.metadata_offset)));
             continue;
         }
-        logging::debug!(%id, %code, message = answer.error_message, "the controller refused an ISR change");
+        tracing::debug!(%id, %code, message = answer.error_message, "the controller refused an ISR change");
         // NOT_CONTROLLER doesn't reject the proposal, so it is kept and sent again to the active controller.
         if code != ErrorCode::NotController
             && let Some(partition) = replicas.partition(id)

@@ -64,7 +64,7 @@ impl ReplicationService for ReplicationServer {
             Ok(header) => header,
             Err(refusal) => {
                 if self.refusals.is_due() {
-                    logging::warn!(reason = %refusal, "refused a follower's replication stream");
+                    tracing::warn!(reason = %refusal, "refused a follower's replication stream");
                 }
                 return;
             }
@@ -86,7 +86,7 @@ impl ReplicationService for ReplicationServer {
                 sign.on_message();
                 let queued = stream.replies.lock().len();
                 if queued > REPLIES_MAX && queued > REPLIES_MAX + self.replicas.partition_count() {
-                    logging::warn!(follower_id = %peer.replica,
+                    tracing::warn!(follower_id = %peer.replica,
                         reason = "the follower doesn't read the replies",
                         "closing a follower's replication stream");
                     break;

@@ -175,7 +175,7 @@ impl StallWatch {
         }
         if partition_count > 0 {
             let follower_ids: Vec<i32> = unreachable.iter().map(|id| id.0).collect();
-            logging::warn!(
+            tracing::warn!(
                 ?follower_ids,
                 partition_count,
                 hint = "check the network between the brokers",

@@ -55,7 +55,7 @@ pub async fn report_log_starts(replicas: Arc<ReplicaManager>, controller: Arc<Co
                 deletions: some.to_vec(),
             });
             if let Err(error) = controller.request(request, DEADLINE).await {
-                logging::debug!(%error, "the controller didn't store the log start offsets");
+                tracing::debug!(%error, "the controller didn't store the log start offsets");
             }
         }
     }
