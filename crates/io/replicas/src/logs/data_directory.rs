@@ -209,6 +209,7 @@ pub(super) fn load(
         // The next start finds a sound journal. If it comes before the registration, it must not call these logs complete.
         directory.remove_incarnation()?;
     }
+    open.journal.set_headless_aside()?;
     last_end.kept_writes = shutdown.kept_writes();
     let mut loaded = LoadedDirectory {
         synced_only: !shutdown.kept_writes(),

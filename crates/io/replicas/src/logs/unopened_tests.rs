@@ -177,6 +177,21 @@ fn with_records_in_the_journal() -> MemoryFileSystem {
 }
 
 #[test]
+fn a_journal_without_its_head_is_noticed_after_a_start_that_ends_before_the_logs_are_open() {
+    let disk = with_records_in_the_journal();
+    let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+    let open = || LogManager::open(&files, &["/two".into()], None, BrokerId(1), &mut || Uuid::from_u128(9)).unwrap();
+    disk.remove_file(Path::new("/two/klamm.journal")).unwrap();
+    drop(open());
+    disk.kill();
+    let logs = open();
+    assert!(logs.journal(0).unwrap().is_damaged());
+    logs.load(&BootId("boot".to_owned()), NOW, RecoveryThreads::Caller)
+        .unwrap();
+    assert!(disk.exists(Path::new("/two/klamm.journal.0.damaged")).unwrap());
+}
+
+#[test]
 fn a_log_is_set_aside_only_with_the_records_that_the_journal_has() {
     let (name, id) = replica();
     let namesake = TopicIdPartition {

@@ -60,7 +60,7 @@ impl Journal {
                 None => {
                     // Without the fences, a replay could bring back truncated records.
                     self.report_damage(number, "its head klamm.journal is missing or damaged");
-                    ignore_passing(self.dispose(number, Fate::Kept))?;
+                    self.headless.push(number);
                 }
             }
         }
@@ -143,6 +143,16 @@ impl Journal {
     #[must_use]
     pub fn is_damaged(&self) -> bool {
         self.is_damaged.load(Ordering::Relaxed)
+    }
+
+    /// Renames the files that have no head. They are the only evidence of their loss, so first make sure that the next start
+    /// won't call the logs complete.
+    ///
+    /// # Errors
+    /// `Storage` if the disk fails.
+    pub fn set_headless_aside(&self) -> Result<(), LogError> {
+        let keep = |number: &FileNumber| ignore_passing(self.dispose(*number, Fate::Kept));
+        self.headless.iter().try_for_each(keep)
     }
 
     fn report_damage(&self, file: FileNumber, reason: &str) {

@@ -37,6 +37,8 @@ pub struct Journal {
     pub(super) has_head: AtomicBool,
     /// Whether the start has found that committed groups are lost.
     pub(super) is_damaged: AtomicBool,
+    /// The files that the start has found without a head.
+    pub(super) headless: Vec<FileNumber>,
     /// Whether the ledger has a fence that isn't durable. It changes only under the ledger's lock.
     pub(super) has_new_fence: AtomicBool,
     /// The entries of earlier processes, until their log is open.
@@ -66,6 +68,7 @@ impl Journal {
             stored: Mutex::default(),
             has_head: AtomicBool::new(false),
             is_damaged: AtomicBool::new(false),
+            headless: Vec::new(),
             has_new_fence: AtomicBool::new(false),
             found: Mutex::default(),
         };
