@@ -68,8 +68,8 @@ pub struct BrokerShared {
     pub proposals_overflowed: AtomicBool,
     /// For [`crate::report_log_starts`].
     pub(crate) unshared_starts: UnsharedStarts,
-    /// For each data directory: the logs that wait for a commit or a sync.
-    pub(crate) sync_queues: Vec<SyncQueue>,
+    /// One for each entry of `log.dirs`.
+    pub(crate) directories: Vec<DirectoryQueues>,
     /// Files to delete after `file.delete.delay.ms`.
     pub deletions: mpsc::Sender<DeletionTask>,
     /// Notified when a data directory is full. Queued files are then deleted without waiting for
@@ -81,15 +81,11 @@ pub struct BrokerShared {
     pub witnesses: Witnesses,
     /// The latest moment at which this broker's metadata was current.
     pub confirmation: MetadataConfirmation,
-    /// For each data directory: notified when a log start offset has risen, so that it is checkpointed at once.
-    log_start_moved: Vec<Notify>,
     /// Budget for the recently appended batches that all logs keep in memory.
     pub tails: TailBudget,
     /// The number of threads that are writing batches to a log right now. It is used to limit how many async runtime
     /// threads block on the disk (WRITER-3).
     pub writing: AtomicUsize,
-    /// For each data directory: the appends that wait for its disk.
-    pub(crate) gates: Vec<WriteGate>,
     /// Limits the warning about too many open files or too little memory.
     limit_warning: logging::Reminder<LIMIT_WARNING_SECONDS>,
     /// The replicas' metrics.
@@ -106,6 +102,17 @@ pub struct BrokerShared {
     pub(crate) stuck_followers: logging::Reminder,
     /// The busy replicas and the outdated checkpoints.
     pub(crate) activity: Activity,
+}
+
+/// What the replicas of one data directory wait for.
+#[derive(Debug)]
+pub(crate) struct DirectoryQueues {
+    /// The appends that wait for the disk.
+    pub(crate) gate: WriteGate,
+    /// The logs that wait for a commit or a sync.
+    pub(crate) syncs: SyncQueue,
+    /// Notified when a log start offset or a promise to sync has to be checkpointed at once.
+    pub(crate) checkpoint_due: Notify,
 }
 
 /// The receivers of the queues in [`BrokerShared`], for the background tasks.
@@ -133,6 +140,11 @@ impl BrokerShared {
     pub fn new(config: &ServerConfig, clock: Arc<dyn Clock>) -> (Arc<Self>, Queues) {
         let (proposals, proposals_rx) = mpsc::channel(PROPOSALS_DEPTH);
         let (deletions, deletions_rx) = mpsc::channel(DELETIONS_DEPTH);
+        let directories = WriteGate::all(config).into_iter().map(|gate| DirectoryQueues {
+            gate,
+            syncs: SyncQueue::default(),
+            checkpoint_due: Notify::new(),
+        });
         let shared = Arc::new(Self {
             local: config.node_id,
             broker_epoch: AtomicI64::new(BrokerEpoch::NONE.0),
@@ -150,17 +162,15 @@ impl BrokerShared {
             proposals,
             proposals_overflowed: AtomicBool::new(false),
             unshared_starts: UnsharedStarts::default(),
-            sync_queues: config.log_dirs.iter().map(|_| SyncQueue::default()).collect(),
+            directories: directories.collect(),
             deletions,
             hurry: Notify::new(),
             lease: SessionLease::default(),
             witnesses: Witnesses::default(),
             confirmation: MetadataConfirmation::default(),
-            log_start_moved: config.log_dirs.iter().map(|_| Notify::new()).collect(),
             tails: TailBudget::new(config.memory.bytes_for(MemoryShare::Tails)),
             writing: AtomicUsize::new(0),
             limit_warning: logging::Reminder::default(),
-            gates: WriteGate::all(config),
             any_full: AtomicBool::new(false),
             metrics: Arc::default(),
             findings: Findings::default(),
@@ -214,17 +224,7 @@ impl BrokerShared {
 
     /// Requests a checkpoint of the log start offsets and the promises to sync in a data directory.
     pub(crate) fn checkpoint_soon(&self, directory: usize) {
-        if let Some(moved) = self.log_start_moved.get(directory) {
-            moved.notify_one();
-        }
-    }
-
-    /// Waits for a call of [`Self::checkpoint_soon`].
-    pub(crate) async fn log_start_moved(&self, directory: usize) {
-        match self.log_start_moved.get(directory) {
-            Some(moved) => moved.notified().await,
-            None => std::future::pending().await,
-        }
+        self.directories[directory].checkpoint_due.notify_one();
     }
 
     /// This broker's epoch.

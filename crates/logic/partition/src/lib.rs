@@ -2,6 +2,7 @@
 //!
 //! Replication is pushed: a follower sends a *follow* request, and the leader then sends *pushes* with new batches.
 //!
+//! - `life_cycle`: when a broker creates, serves and removes the replica.
 //! - `leader`: the ISR, the high watermark and the followers' progress.
 //! - `follow`: the leader's answer to a follow request, and the follower's truncation.
 //! - `follower`: the pushes that a follower accepts.
@@ -25,6 +26,7 @@ mod last_offsets;
 mod last_stable_offset;
 mod late_markers;
 mod leader;
+mod life_cycle;
 mod moved_log;
 mod nearest_replica;
 mod offset_waiters;
@@ -47,6 +49,7 @@ pub use follower::{FollowerState, PushRefusal};
 pub use isr::{Isr, IsrChange};
 pub use last_stable_offset::{UnreplicatedTransactions, is_snapshot_usable};
 pub use leader::{FollowerAck, IsrProposal, LeaderEffects, LeaderState, LeadershipStart, ReplicaProgress};
+pub use life_cycle::{ReplicaFacts, ReplicaState, ReplicaStep, next_step};
 pub use moved_log::{Coverage, MovedLog, RemainingLog};
 pub use nearest_replica::Redirects;
 pub use offset_waiters::OffsetWaiters;

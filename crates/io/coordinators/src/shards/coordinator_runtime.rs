@@ -214,7 +214,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
                 topic_id: topic.id,
                 partition: index,
             };
-            if self.replicas.is_postponed(id) {
+            if self.replicas.is_overdue(id) {
                 continue;
             }
             if let Some(handle) = self.start(id, registration.leader_epoch, &round) {

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use metadata::MetadataImage;
 use metadata::proto::PartitionId;
-use metadata::{MetadataImage, PartitionRegistration};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use types::{BrokerId, Offset, TopicIdPartition};
@@ -18,8 +18,6 @@ pub(crate) struct DamageReports {
     news: Mutex<BTreeMap<TopicIdPartition, BTreeSet<Offset>>>,
     pub(super) has_news: Notify,
     stepping_back: Mutex<BTreeSet<TopicIdPartition>>,
-    /// The replicas whose log was missing at startup, while they could still be elected.
-    pub(crate) lost: Mutex<BTreeSet<TopicIdPartition>>,
 }
 
 impl DamageReports {
@@ -43,18 +41,13 @@ impl DamageReports {
         if steps_back { all.insert(id) } else { all.remove(&id) }
     }
 
-    /// The damaged and the lost replicas of broker `local` that `image` still shows as eligible leaders.
-    pub(crate) fn to_report(&self, image: &MetadataImage, local: BrokerId) -> (Vec<PartitionId>, Vec<PartitionId>) {
-        let report = |ids: &Mutex<BTreeSet<TopicIdPartition>>, is_due: fn(&PartitionRegistration, BrokerId) -> bool| {
-            let ids = ids.lock();
-            let due = ids
-                .iter()
-                .filter(|id| image.partition(**id).is_some_and(|it| is_due(it, local)));
-            due.take(REPORTS_MAX).map(|id| (*id).into()).collect()
-        };
-        // A witness without a log has never had a record. The registration has checked that.
-        let lost = report(&self.lost, PartitionRegistration::is_eligible);
-        (report(&self.stepping_back, PartitionRegistration::relies_on), lost)
+    /// The damaged replicas of broker `local` that `image` still relies on.
+    pub(crate) fn to_report(&self, image: &MetadataImage, local: BrokerId) -> Vec<PartitionId> {
+        let ids = self.stepping_back.lock();
+        let due = ids
+            .iter()
+            .filter(|id| image.partition(**id).is_some_and(|it| it.relies_on(local)));
+        due.take(REPORTS_MAX).map(|id| (*id).into()).collect()
     }
 
     /// Whether the broker's replica is in the ISR or the ELR.

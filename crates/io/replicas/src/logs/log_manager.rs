@@ -38,6 +38,15 @@ use super::log_manager_error::LogManagerError;
 use super::set_aside::SetAsideLogs;
 use super::unopened::UnopenedLog;
 
+/// Where a partition's log is.
+#[derive(Debug, Clone)]
+pub(crate) struct Place {
+    /// Index of the data directory.
+    pub(crate) directory: usize,
+    /// The topic's name in the name of the log's directory.
+    pub(crate) topic: TopicName,
+}
+
 /// An open log that has no replica yet.
 #[derive(Debug)]
 pub struct FoundLog {

@@ -23,6 +23,7 @@ mod unmounted;
 mod unopened;
 
 pub(crate) use kept::Inspection;
+pub(crate) use log_manager::Place;
 pub use log_manager::{FoundLog, FoundLogs, LogManager};
 pub use log_manager_error::LogManagerError;
 pub use recovery_threads::RecoveryThreads;

@@ -15,7 +15,7 @@ use std::collections::HashSet;
 use storage::{Checkpoint, CheckpointEntry, CheckpointedOffsets, OpenInput};
 use types::{Offset, TimestampMs, TopicIdPartition, TopicPartition};
 
-use super::LogManager;
+use super::{LogManager, Place};
 
 /// The checkpointed state of a log that couldn't be opened.
 #[derive(Debug, Clone)]
@@ -57,13 +57,20 @@ impl LogManager {
         places.find(|(_, log)| !log.is_open).map(|((_, at), _)| *at)
     }
 
-    /// The id, name and directory of each unopened log.
-    pub(crate) fn unopened_logs(&self) -> Vec<(TopicIdPartition, TopicPartition, usize)> {
+    /// The place of this replica's unopened log, if its directory is online.
+    pub(crate) fn place_of_unopened(&self, id: TopicIdPartition) -> Option<Place> {
         let unopened = self.unopened.lock();
-        let closed = unopened.iter().filter(|(_, log)| !log.is_open);
-        closed
-            .map(|((id, at), log)| (*id, log.partition.clone(), *at))
-            .collect()
+        let mut places = unopened.range((id, 0)..=(id, usize::MAX));
+        let ((_, at), log) = places.find(|((_, at), log)| !log.is_open && !self.health(*at).is_offline())?;
+        Some(Place {
+            directory: *at,
+            topic: log.partition.topic.clone(),
+        })
+    }
+
+    /// The replicas with an unopened log.
+    pub(crate) fn unopened_logs(&self) -> Vec<TopicIdPartition> {
+        self.unopened.lock().keys().map(|(id, _)| *id).collect()
     }
 
     /// The unopened logs of this name in directory `at`, of any topic id.

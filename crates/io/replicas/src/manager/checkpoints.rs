@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use metadata::levels::Level;
-use parking_lot::Mutex;
 use partition::SyncPromise;
 use storage::{Checkpoint, CheckpointEntry};
 use types::TopicPartition;
 
 use super::ReplicaManager;
-use super::removal::name_of;
+use super::log_dir::LogDir;
+use super::removal::{name_of, offsets_of};
+use super::table::Replica;
 use crate::logs::LogManagerError;
 use crate::partition::{LogOffsets, Partition};
 
@@ -91,15 +92,13 @@ impl ReplicaManager {
     /// # Errors
     /// A checkpoint file can't be written. The next call tries again.
     pub(super) fn forget_removed(&self, directory: usize) -> Result<(), LogManagerError> {
-        let Some(removals) = self.removals.get(directory) else {
-            return Ok(());
-        };
+        let LogDir {
+            removals, checkpoints, ..
+        } = &self.directories[directory];
         let count = removals.count.load(Ordering::Acquire);
         if removals.checkpointed.load(Ordering::Acquire) <= count {
             // Force a write of the cleaner checkpoint. The remembered entries don't include those of unopened logs.
-            if let Some(last_written) = self.checkpoints.get(directory) {
-                last_written.lock().cleaned = None;
-            }
+            checkpoints.lock().cleaned = None;
             self.write_checkpoints(directory)?;
             removals.checkpointed.fetch_max(count + 1, Ordering::AcqRel);
         }
@@ -109,9 +108,8 @@ impl ReplicaManager {
     /// Notes that the directory's checkpoints list a replica that the broker no longer has.
     pub(super) fn note_removal(&self, directory: usize) {
         self.shared.activity.outdate(directory, &Checkpoint::ALL);
-        if let Some(removals) = self.removals.get(directory) {
-            removals.count.fetch_add(1, Ordering::AcqRel);
-        }
+        let removals = &self.directories[directory].removals;
+        removals.count.fetch_add(1, Ordering::AcqRel);
     }
 
     /// Writes the checkpoint files in `which`, or all if a truncation waits for them (TRUNC-2). They also get entries for
@@ -125,7 +123,7 @@ impl ReplicaManager {
         coming: Option<&Partition>,
         which: &[Checkpoint],
     ) -> Result<(), LogManagerError> {
-        let mut last_written = self.checkpoints.get(directory).map(Mutex::lock);
+        let mut last_written = self.directories[directory].checkpoints.lock();
         let mut logs = self.listed_logs(directory);
         let is_lowered = logs.iter().any(|log| log.lowering.is_some());
         let which = if is_lowered { &Checkpoint::ALL } else { which };
@@ -153,7 +151,7 @@ impl ReplicaManager {
             {
                 entries.clear();
             }
-            let mut last = last_written.as_deref_mut().and_then(|last| last.of(checkpoint));
+            let mut last = last_written.of(checkpoint);
             // After a failed write, the file may have either content.
             if last.as_deref_mut().and_then(Option::take).as_ref() != Some(&entries) {
                 self.logs
@@ -190,25 +188,25 @@ impl ReplicaManager {
         self.write_checkpoints_with(directory, None, &due)
     }
 
-    /// The logs of a directory, also those that were found at startup and aren't used by a replica yet.
+    /// The logs of a directory, also those that no replica uses. `LogManager` adds the unopened ones.
     fn listed_logs(&self, directory: usize) -> Vec<Listed> {
-        let handover = self.handover.lock();
-        let mut logs = Vec::new();
-        for (id, found) in self
-            .found
-            .lock()
-            .iter()
-            .filter(|(_, found)| found.directory == directory)
-        {
-            logs.push(Listed {
-                name: name_of(*id, found.topic.clone()),
-                offsets: LogOffsets::of(&found.log, found.high_watermark, SyncPromise::found(found.synced_from)),
+        let table = self.table.lock();
+        let unused = table.unserved().filter_map(|(id, replica)| {
+            let offsets = match replica {
+                Replica::Open(found) => offsets_of(found),
+                Replica::Removing { offsets, .. } => (*offsets)?,
+                _ => return None,
+            };
+            let place = replica.place().filter(|place| place.directory == directory)?;
+            Some(Listed {
+                name: name_of(id, place.topic),
+                offsets,
                 replica: None,
                 lowering: None,
-            });
-        }
-        let partitions = self.partitions_in(directory);
-        drop(handover);
+            })
+        });
+        let (mut logs, partitions) = (Vec::from_iter(unused), self.partitions_in(directory));
+        drop(table);
         logs.extend(partitions.into_iter().map(|partition| Listed {
             name: name_of(partition.id(), partition.topic().clone()),
             lowering: partition.pending_lowering(directory),

@@ -78,9 +78,7 @@ struct Committer {
 impl Committer {
     async fn run(mut self) {
         let shared = Arc::clone(&self.replicas.shared);
-        let Some(queue) = shared.sync_queues.get(self.directory) else {
-            return;
-        };
+        let queue = &shared.directories[self.directory].syncs;
         loop {
             let (due, deadline) = queue.take_due();
             for request in due {

@@ -1,143 +1,37 @@
-//! Applies the partitions' metadata: creates missing replicas, and makes each one a leader or a follower.
+//! Creates and opens logs, gives them replicas, and makes each one a leader or a follower.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use futures::future::join_all;
-use metadata::balance::Volumes;
 use metadata::{MetadataImage, PartitionRegistration};
 use storage::LogConfig;
 use types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
 
-use super::removal::name_of;
 use super::replica_manager::ReplicaManager;
 use super::role_news::RoleNews;
-use super::volumes::arrival;
+use super::table::Replica;
 use crate::logs::{FoundLog, LogManagerError};
 use crate::partition::{Partition, PartitionSettings, ReplicaDisk, RoleChange};
-
-/// Maximum number of logs that one job on a directory's thread pool creates. It is small so that the first partitions
-/// of a large topic are available early.
-const MADE_AT_ONCE: usize = 64;
-
-/// For each new replica: its log, or the error of the creation. A replica has no entry if its directory went offline
-/// meanwhile, or if its creation is postponed.
-type MadeLogs = HashMap<TopicIdPartition, Result<FoundLog, Arc<LogManagerError>>>;
 
 /// A cache of topic settings, so that they are resolved and stored once per topic, and not for each partition.
 pub(super) type Settings = HashMap<TopicId, Arc<PartitionSettings>>;
 
-struct WantedLog {
-    id: TopicIdPartition,
-    name: TopicPartition,
-    config: LogConfig,
+pub(super) struct WantedLog {
+    pub(super) id: TopicIdPartition,
+    pub(super) name: TopicPartition,
+    pub(super) settings: Arc<PartitionSettings>,
 }
 
 impl ReplicaManager {
-    /// Applies the metadata image to these partitions. The caller holds the lock `applying`.
-    pub(super) async fn apply_partitions(
-        self: &Arc<Self>,
-        image: &Arc<MetadataImage>,
-        ids: &BTreeSet<TopicIdPartition>,
-    ) {
-        if !self.postponed.is_running() {
-            self.remove_replaced(image, ids).await;
-        }
-        if !self.postponed.is_running() {
-            self.restore_rescued(image, ids).await;
-        }
-        let mut ids: Vec<TopicIdPartition> = ids.iter().copied().collect();
-        let is_missing = |id: &TopicIdPartition| {
-            self.partition(*id).is_none()
-                && image
-                    .partition(*id)
-                    .is_some_and(|it| it.replicas.contains(&self.shared.local))
-        };
-        let mut volumes = Volumes::default();
-        if self.logs.directory_count() > 1 && !self.postponed.is_running() && ids.iter().any(is_missing) {
-            volumes = self.volumes_to_choose_from(image).await;
-            // The largest copies choose their directories first, as they did in the controller's plan.
-            ids.sort_by_cached_key(|id| Reverse(image.running_move(*id).map_or(0, |moved| moved.replica_bytes)));
-        }
-        self.put_elected_first(image, &mut ids);
-        let (mut settings, mut news) = (Settings::new(), RoleNews::default());
-        for ids in ids.chunks(MADE_AT_ONCE) {
-            let mut made = self.make_logs(image, ids, &mut settings, &mut volumes).await;
-            let mut leaving = Vec::new();
-            for id in ids {
-                let Some((registration, topic)) = registered(image, *id) else {
-                    continue;
-                };
-                if registration.replicas.contains(&self.shared.local) {
-                    if let Some(partition) = self.hosted(image, *id, topic, &mut made, &mut settings) {
-                        if !partition.is_responsive().await {
-                            self.postpone_replica(*id);
-                            continue;
-                        }
-                        let was_postponed = self.missing.lock().remove(id);
-                        if was_postponed {
-                            partition.apply_settings(self.settings_of(image, *id, topic, &mut settings));
-                        }
-                        self.apply_role(&partition, registration, topic, &mut news);
-                        if was_postponed {
-                            self.postponed.on_caught_up(*id);
-                        }
-                    }
-                } else {
-                    self.offline.lock().remove(id);
-                    leaving.push((*id, topic.clone()));
-                }
-            }
-            self.remove(image, leaving).await;
-            if ids.len() == MADE_AT_ONCE {
-                // A failed broker changes every partition. Heartbeats and requests must not wait for all of them.
-                tokio::task::yield_now().await;
-            }
-        }
-        news.log();
-    }
-
-    /// Moves the replicas to the front that are about to become leaders. Nobody serves their partitions until then, and
-    /// their followers would be refused. A failed broker changes several times as many others.
-    fn put_elected_first(&self, image: &MetadataImage, ids: &mut [TopicIdPartition]) {
-        let is_elected = |id| {
-            image
-                .partition(id)
-                .is_some_and(|it| it.leader == Some(self.shared.local))
-                && self.partition(id).is_some_and(|it| !it.gauges().is_leader)
-        };
-        ids.sort_by_cached_key(|id| !is_elected(*id));
-    }
-
-    /// Returns this broker's replica of the partition, and creates it if it is missing. Returns `None` if the replica
-    /// is offline or can't be created.
-    fn hosted(
-        self: &Arc<Self>,
-        image: &Arc<MetadataImage>,
-        id: TopicIdPartition,
-        topic: &TopicName,
-        made: &mut MadeLogs,
-        settings: &mut Settings,
-    ) -> Option<Arc<Partition>> {
-        if self.offline.lock().contains(&id) {
-            return None;
-        }
-        self.partition(id).or_else(|| {
-            let settings = self.settings_of(image, id, topic, settings);
-            self.host_replica(id, topic, settings, made)
-        })
-    }
-
-    fn apply_role(
+    pub(super) fn apply_role(
         &self,
         partition: &Arc<Partition>,
         registration: &PartitionRegistration,
-        topic: &TopicName,
         news: &mut RoleNews,
     ) {
         let id = partition.id();
-        let name = || format!("{topic}-{}", id.partition);
+        let name = || partition.name();
         let isr = partition.leading_isr();
         match partition.apply_registration(registration) {
             RoleChange::Leads { newly: false } => {
@@ -170,63 +64,68 @@ impl ReplicaManager {
         }
     }
 
-    /// Creates the logs of new replicas.
-    async fn make_logs(
-        self: &Arc<Self>,
-        image: &MetadataImage,
-        ids: &[TopicIdPartition],
-        settings: &mut Settings,
-        volumes: &mut Volumes,
-    ) -> MadeLogs {
-        let mut made = MadeLogs::new();
-        if self.postponed.is_running() {
-            return made;
-        }
-        let mut jobs = Vec::new();
-        for (directory, wanted) in self.wanted_logs(image, ids, settings, volumes) {
-            let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
-            let replicas = Arc::clone(self);
-            let make = move || {
-                let forgotten = replicas.forget_removed(directory).map_err(Arc::new);
-                let make = |WantedLog { id, name, config }| match &forgotten {
+    /// A worker's job: creates or opens the logs.
+    pub(super) async fn open_logs(self: Arc<Self>, directory: usize, wanted: Vec<WantedLog>) {
+        let ids = Vec::from_iter(wanted.iter().map(|log| log.id));
+        let open = move |replicas: &Self| {
+            let forgotten = replicas.forget_removed(directory).map_err(Arc::new);
+            let open = |log: WantedLog| {
+                let opened = match &forgotten {
                     // Create no new log while the checkpoint files may still list a deleted replica of the same name.
                     // After a kill, the old log start offset would apply to the new log, and delete its records.
-                    Err(error) if logs.directory_of_unopened(id).is_none() => {
-                        logs.forget(directory);
-                        (id, Err(Arc::clone(error)))
+                    Err(error) if replicas.logs.directory_of_unopened(log.id).is_none() => {
+                        replicas.logs.forget(directory);
+                        Err(Arc::clone(error))
                     }
-                    _ => {
-                        // An undeleted, rescued or unopened log has a high watermark, and derives its transactions from it.
-                        let checkpointed = logs.offsets_of_unopened(directory, id);
-                        let made = logs.create(directory, &name, id, config, now).map(|log| FoundLog {
-                            is_lowered: log.recovery_point() < checkpointed.recovery_point,
-                            log: Box::new(log),
-                            topic: name.topic.clone(),
-                            high_watermark: checkpointed.high_watermark,
-                            synced_from: None,
-                            directory,
-                        });
-                        (id, made.map_err(Arc::new))
-                    }
+                    _ => replicas.open_log(directory, &log).map_err(Arc::new),
                 };
-                wanted.into_iter().map(make).collect::<Vec<_>>()
+                (log, opened)
             };
-            let replicas = Arc::clone(self);
-            let making = async move {
-                let making = replicas.pool_of(directory).run(make);
-                replicas.unless_offline(directory, making).await.unwrap_or_default()
-            };
-            // The topic may be gone when a late log is ready. Logs from startup have the same problem, and a way out.
-            let keep = move |replicas: &Self, logs: Vec<(TopicIdPartition, Result<FoundLog, _>)>| {
-                let found = logs.into_iter().filter_map(|(id, log)| Some((id, log.ok()?)));
-                replicas.found.lock().extend(found);
-            };
-            jobs.push(self.or_postpone(directory, making, keep));
+            Vec::from_iter(wanted.into_iter().map(open))
+        };
+        let Some(results) = self.on_directory(directory, open).await else {
+            return self.mark_offline(ids);
+        };
+        for (log, opened) in results {
+            match opened {
+                Ok(found) => drop(self.table.lock().advance(log.id, Replica::Open(found))),
+                Err(error) => self.on_not_opened(&log, &error),
+            }
         }
-        for logs in join_all(jobs).await {
-            made.extend(logs.into_iter().flatten());
+    }
+
+    fn open_log(&self, directory: usize, wanted: &WantedLog) -> Result<FoundLog, LogManagerError> {
+        // An undeleted, rescued or unopened log has a high watermark, and derives its transactions from it.
+        let checkpointed = self.logs.offsets_of_unopened(directory, wanted.id);
+        let (config, now) = (LogConfig::clone(&wanted.settings.log), self.shared.clock.now());
+        let log = self.logs.create(directory, &wanted.name, wanted.id, config, now)?;
+        Ok(FoundLog {
+            is_lowered: log.recovery_point() < checkpointed.recovery_point,
+            log: Box::new(log),
+            topic: wanted.name.topic.clone(),
+            high_watermark: checkpointed.high_watermark,
+            synced_from: None,
+            directory,
+        })
+    }
+
+    /// After a shortage, the replica waits for [`Self::make_missing`].
+    fn on_not_opened(&self, log: &WantedLog, error: &LogManagerError) {
+        let (topic, partition) = (&log.name.topic, log.id.partition);
+        if !error.is_passing() {
+            tracing::warn!(%topic, %partition, %error, effect = "the replica is offline", "failed to create the replica's log");
+            return self.mark_offline([log.id]);
         }
-        made
+        let unopened = self.logs.place_of_unopened(log.id);
+        self.table
+            .lock()
+            .replace(log.id, unopened.map_or(Replica::Absent, Replica::Unopened));
+        if error.is_full() {
+            tracing::warn!(%topic, %partition, %error, effect = "the broker retries", "failed to create the replica's log");
+        } else {
+            self.shared.warn_of_limit(error);
+            self.retries_missing.store(true, Ordering::Release);
+        }
     }
 
     pub(super) fn settings_of(
@@ -240,90 +139,21 @@ impl ReplicaManager {
         Arc::clone(settings.or_insert_with(|| Arc::new(self.settings(image, topic))))
     }
 
-    fn wanted_logs(
+    /// Gives an open log its replica, and that its role.
+    pub(super) fn serve(
         &self,
-        image: &MetadataImage,
-        ids: &[TopicIdPartition],
-        settings: &mut Settings,
-        volumes: &mut Volumes,
-    ) -> BTreeMap<usize, Vec<WantedLog>> {
-        let mut wanted: BTreeMap<usize, Vec<WantedLog>> = BTreeMap::new();
-        let mut missing = Vec::new();
-        {
-            let (hosted, offline) = (self.hosted.read(), self.offline.lock());
-            for id in ids {
-                let Some((registration, topic)) = registered(image, *id) else {
-                    continue;
-                };
-                let local = registration.replicas.contains(&self.shared.local);
-                if local && !hosted.contains_key(id) && !offline.contains(id) {
-                    missing.push((*id, registration, topic));
-                }
-            }
-        }
-        let cordoned = std::cell::LazyCell::new(|| self.cordoned_directories(image));
-        let found = self.found.lock();
-        for (id, registration, topic) in missing {
-            // The replica's log may be in an offline directory. Then no log is created, because an empty log would
-            // replace the existing records.
-            let may_be_offline = self.logs.any_offline() && self.logs.directory_of_unopened(id).is_none();
-            if found.contains_key(&id) || (may_be_offline && !registration.is_new()) {
-                continue;
-            }
-            let name = name_of(id, topic.clone());
-            let config = LogConfig::clone(&self.settings_of(image, id, topic, settings).log);
-            let arrival = arrival(image, id);
-            let directory = self
-                .preferred_directory(id, &cordoned)
-                .unwrap_or_else(|| self.logs.choose(&cordoned, |at| volumes.rank(at, arrival)));
-            volumes.add(directory, arrival);
-            wanted
-                .entry(directory)
-                .or_default()
-                .push(WantedLog { id, name, config });
-        }
-        wanted
-    }
-
-    /// Creates the replica from the log that was found at startup, or from a new log.
-    fn host_replica(
-        self: &Arc<Self>,
         id: TopicIdPartition,
         topic: &TopicName,
+        registration: &PartitionRegistration,
         settings: Arc<PartitionSettings>,
-        made: &mut MadeLogs,
-    ) -> Option<Arc<Partition>> {
-        let _handover = self.handover.lock();
-        let found = self.found.lock().remove(&id);
-        let found = match (found, made.remove(&id)) {
-            (Some(found), _) | (None, Some(Ok(found))) => found,
-            (None, Some(Err(error))) if error.is_passing() && !error.is_full() => {
-                self.shared.warn_of_limit(&*error);
-                self.postpone_replica(id);
-                return None;
-            }
-            (None, Some(Err(error))) => {
-                let effect = if error.is_full() {
-                    "the broker retries"
-                } else {
-                    "the replica is offline"
-                };
-                tracing::warn!(%topic, partition = %id.partition, %error, effect, "failed to create the replica's log");
-                if error.is_full() {
-                    self.missing.lock().insert(id);
-                } else {
-                    self.mark_offline(vec![id]);
-                }
-                return None;
-            }
-            (None, None) if self.postponed.is_running() => {
-                self.postpone_replica(id);
-                return None;
-            }
-            (None, None) => {
-                self.mark_offline(vec![id]);
-                return None;
-            }
+        news: &mut RoleNews,
+    ) {
+        let mut table = self.table.lock();
+        let was_overdue = table.overdue().contains(&id);
+        let found = match table.replace(id, Replica::Absent) {
+            Replica::Open(found) => found,
+            // The directory has just gone offline.
+            other => return drop(table.replace(id, other)),
         };
         let (mut log, directory) = (found.log, found.directory);
         log.set_config(Arc::clone(&settings.log));
@@ -339,30 +169,30 @@ impl ReplicaManager {
             settings,
             found.high_watermark,
         );
-        // These two request a checkpoint. It lists the replica, because it waits for `handover`.
+        // These two request a checkpoint. It lists the replica, because it waits for the table's lock.
         partition.resume_promise(found.synced_from);
         if found.is_lowered {
             partition.note_lowering();
             self.shared.checkpoint_soon(directory);
         }
-        self.hosted.write().insert(id, Arc::clone(&partition));
+        table.replace(id, Replica::Serving(Arc::clone(&partition)));
+        drop(table);
         self.shared.activity.outdate(directory, &storage::Checkpoint::ALL);
         if partition.needs_healing() {
             self.shared.damage.suspect(id, None);
         }
-        Some(partition)
+        self.apply_role(&partition, registration, news);
+        if was_overdue {
+            self.caught_up.lock().insert(id);
+            self.has_caught_up.notify_one();
+        }
     }
-}
-
-fn registered(image: &MetadataImage, id: TopicIdPartition) -> Option<(&PartitionRegistration, &TopicName)> {
-    Some((image.partition(id)?, &image.topic_by_id(id.topic_id)?.name))
 }
 
 #[cfg(test)]
 mod tests {
     use std::io::ErrorKind;
     use std::path::{Path, PathBuf};
-    use std::sync::atomic::Ordering;
     use std::time::Duration;
 
     use metadata::ImageDelta;
@@ -376,6 +206,8 @@ mod tests {
     use super::*;
     use crate::BlockingPool;
     use crate::logs::LogManager;
+    use crate::manager::reconciler::AT_ONCE;
+    use crate::manager::removal::name_of;
     use crate::testing::{LoneReplicas, image, topic_id_of};
 
     const CHECKPOINT: &str = "/one/log-start-offset-checkpoint";
@@ -425,7 +257,7 @@ mod tests {
     #[tokio::test]
     async fn a_topic_that_was_created_again_while_the_broker_was_down_gets_no_old_checkpoint() {
         let names: Vec<String> = ('A'..='Z').chain('a'..='z').map(String::from).collect();
-        assert!(2 * names.len() > MADE_AT_ONCE, "each topic has two partitions");
+        assert!(2 * names.len() > AT_ONCE, "each topic has two partitions");
         let topics: Vec<&str> = names.iter().map(String::as_str).collect();
         let disk = with_deleted_topic(topics.iter().max_by_key(|topic| topic_id_of(topic)).unwrap());
         let _lone = LoneReplicas::on_disk(&topics, &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;

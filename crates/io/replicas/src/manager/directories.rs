@@ -2,19 +2,19 @@
 
 use std::collections::BTreeSet;
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use metadata::proto::PartitionId;
+use partition::ReplicaState;
 use storage::DirectoryStatus;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use types::{ErrorCode, TopicIdPartition};
 
 use super::ReplicaManager;
-use crate::logs::FoundLog;
-use crate::partition::Partition;
+use super::table::{Entries, Replica};
+use crate::healing::DamageReports;
 
 /// How often a task that waits for disk work checks whether the log directory has gone offline.
 const OFFLINE_CHECK: Duration = Duration::from_millis(250);
@@ -26,16 +26,15 @@ impl ReplicaManager {
     /// Drops the replicas of a failed directory and reports them to the controller. They are offline until the broker
     /// restarts. Never waits for a lock that a hanging write may hold.
     pub fn take_offline(&self, directory: usize) {
-        let is_here = |_: &_, partition: &mut Arc<Partition>| partition.directory() == directory;
-        let hosted: Vec<_> = self.hosted.write().extract_if(is_here).collect();
-        let is_here = |_: &_, log: &mut FoundLog| log.directory == directory;
-        let found: Vec<_> = self.found.lock().extract_if(is_here).collect();
-        let lost = hosted.iter().map(|(id, _)| *id).chain(found.iter().map(|(id, _)| *id));
-        self.mark_offline(lost.collect());
-        for (id, partition) in hosted {
-            self.fetchers.unfollow(id);
-            partition.give_up();
-        }
+        let table = self.table.lock();
+        // The directory's worker ends its own steps.
+        let stored = table.unserved().filter(|(_, replica)| {
+            matches!(replica, Replica::Unopened(_) | Replica::Open(_))
+                && replica.place().is_some_and(|place| place.directory == directory)
+        });
+        let mut ids = Vec::from_iter(stored.map(|(id, _)| id));
+        ids.extend(self.partitions_in(directory).iter().map(|partition| partition.id()));
+        self.mark_offline_in(table, ids);
     }
 
     /// Waits for work on a directory, or returns `None` if the directory goes offline first. Work on a failed disk
@@ -65,19 +64,31 @@ impl ReplicaManager {
         None
     }
 
-    /// Whether appends to all log directories may begin without [`Partition::leader_disk_ready`].
+    /// Whether appends to all log directories may begin without [`crate::Partition::leader_disk_ready`].
     #[must_use]
     pub fn are_disks_ready(&self) -> bool {
-        let mut all = self.shared.gates.iter().zip(self.logs.healths());
-        all.all(|(gate, health)| gate.is_open(health))
+        let mut all = self.shared.directories.iter().zip(self.logs.healths());
+        all.all(|(queues, health)| queues.gate.is_open(health))
     }
 
-    pub(super) fn mark_offline(&self, lost: Vec<TopicIdPartition>) {
-        if lost.is_empty() {
+    /// Ends these replicas, and reports them to the controller.
+    pub(super) fn mark_offline(&self, ids: impl IntoIterator<Item = TopicIdPartition>) {
+        self.mark_offline_in(self.table.lock(), Vec::from_iter(ids));
+    }
+
+    fn mark_offline_in(&self, mut table: Entries<'_>, ids: Vec<TopicIdPartition>) {
+        if ids.is_empty() {
             return;
         }
-        self.offline.lock().extend(lost);
+        let ended = Vec::from_iter(ids.into_iter().map(|id| table.advance(id, Replica::Offline)));
+        drop(table);
         self.offline_changed.send_modify(|changes| *changes += 1);
+        for replica in ended {
+            if let Replica::Serving(partition) = replica {
+                self.fetchers.unfollow(partition.id());
+                partition.give_up();
+            }
+        }
     }
 
     /// Triggers a heartbeat to the controller, because a directory became full or has free space again. Never blocks.
@@ -95,17 +106,28 @@ impl ReplicaManager {
     #[must_use]
     pub fn offline_to_report(&self) -> Vec<PartitionId> {
         let image = self.shared.image.load();
-        let offline = self.offline.lock();
         let local = self.shared.local;
-        // Each heartbeat calls this. Once a disk is reported, the difference needs no lookup in the image.
+        // Each heartbeat calls this. Once a disk is reported, its replicas need no lookup among the partitions.
         let none = BTreeSet::new();
         let told = image.broker(local).map_or(&none, |broker| &broker.offline_replicas);
-        let untold = offline.difference(told).filter(|id| {
-            image
-                .partition(**id)
-                .is_some_and(|known| known.replicas.contains(&local))
-        });
-        untold.take(REPORTS_MAX).map(|id| (*id).into()).collect()
+        let table = self.table.lock();
+        let offline = table.ids_in(ReplicaState::Offline);
+        let untold = offline.filter(|id| !told.contains(id) && self.is_assigned(&image, *id));
+        untold.take(REPORTS_MAX).map(Into::into).collect()
+    }
+
+    /// The replicas whose log was missing at startup, and that the metadata still shows as eligible leaders (EMPTY-1). A
+    /// witness without a log has never had a record, which the registration has checked.
+    pub(crate) fn lost_to_report(&self) -> Vec<PartitionId> {
+        let (image, table) = (self.shared.image.load(), self.table.lock());
+        let is_eligible = |id: &_| DamageReports::is_eligible(&image, *id, self.shared.local);
+        let lost = table.ids_in(ReplicaState::Lost).filter(is_eligible);
+        lost.take(REPORTS_MAX).map(Into::into).collect()
+    }
+
+    /// The state of this broker's replica of a partition.
+    pub(crate) fn state_of(&self, id: TopicIdPartition) -> ReplicaState {
+        self.table.lock().state(id)
     }
 
     /// Returns two lists for the controller, with up to 10,000 replicas each. The first has those whose directory
@@ -116,7 +138,7 @@ impl ReplicaManager {
         let image = self.shared.image.load();
         let local = self.shared.local;
         let known = image.broker(local).map(|broker| &broker.full_replicas);
-        let mut full: BTreeSet<TopicIdPartition> = self.missing.lock().clone();
+        let mut full = self.table.lock().overdue().clone();
         let takes_nothing = |at: &usize| self.logs.health(*at).is_full() || self.logs.health(*at).is_stalled();
         for directory in (0..self.logs.directory_count()).filter(takes_nothing) {
             full.extend(self.partitions_in(directory).iter().map(|partition| partition.id()));
@@ -131,10 +153,8 @@ impl ReplicaManager {
             |ids: &mut dyn Iterator<Item = &TopicIdPartition>| ids.take(REPORTS_MAX).map(|id| (*id).into()).collect();
         // A replica in an offline directory is reported as offline, not as full.
         let is_offline = |id: &TopicIdPartition| {
-            // `self.partition` locks `hosted`. Call it before locking `offline`, because `wanted_logs` takes the two
-            // locks in that order.
             let partition = self.partition(*id);
-            partition.is_some_and(|partition| partition.health().is_offline()) || self.offline.lock().contains(id)
+            partition.is_some_and(|it| it.health().is_offline()) || self.state_of(*id) == ReplicaState::Offline
         };
         let not_full = known
             .into_iter()
@@ -149,7 +169,7 @@ impl ReplicaManager {
     /// The error code for a request to a partition that has no replica on this broker.
     #[must_use]
     pub fn refusal(&self, id: TopicIdPartition) -> ErrorCode {
-        if self.offline.lock().contains(&id) {
+        if self.state_of(id) == ReplicaState::Offline {
             ErrorCode::KafkaStorageError
         } else {
             ErrorCode::NotLeaderOrFollower
@@ -187,23 +207,6 @@ impl ReplicaManager {
                 false
             }
         }
-    }
-
-    /// Retries creating the replicas whose log couldn't be created for lack of disk space or file descriptors, and the
-    /// postponed ones.
-    pub async fn make_missing(self: &Arc<Self>) {
-        let _one = self.applying.lock().await;
-        // A newer image may be waiting for the lock, and its deletions must come before its new logs.
-        let Some(image) = self.applied.lock().clone() else {
-            return;
-        };
-        let missing = self.missing.lock().clone();
-        self.apply_partitions(&image, &missing).await;
-        let offline = self.offline.lock().clone();
-        self.missing
-            .lock()
-            .retain(|id| self.is_assigned(&image, *id) && !offline.contains(id));
-        self.remove_strays(&image).await;
     }
 
     /// Updates the gauges of the data directories.

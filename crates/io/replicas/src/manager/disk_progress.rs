@@ -29,7 +29,12 @@ pub(super) fn start(replicas: &Arc<ReplicaManager>) {
     for at in 0..replicas.logs.directory_count() {
         // Syncs may take all threads of the directory's own pool.
         let (replicas, pool) = (Arc::clone(replicas), replicas.pool.another());
-        tokio::spawn(async move { replicas.shared.gates[at].run(replicas.logs.health(at), &pool).await });
+        tokio::spawn(async move {
+            replicas.shared.directories[at]
+                .gate
+                .run(replicas.logs.health(at), &pool)
+                .await
+        });
     }
     tokio::spawn(watch(Arc::clone(replicas)));
 }
@@ -37,20 +42,20 @@ pub(super) fn start(replicas: &Arc<ReplicaManager>) {
 async fn watch(replicas: Arc<ReplicaManager>) {
     let (logs, shared) = (&replicas.logs, &replicas.shared);
     let mut disks = Vec::from_iter(logs.healths().map(|_| Progress::default()));
-    let limit_bytes: u64 = shared.gates.iter().map(|gate| gate.limit_bytes).sum();
+    let limit_bytes: u64 = shared.directories.iter().map(|it| it.gate.limit_bytes).sum();
     shared.metrics.unwritten_limit_bytes.set(limit_bytes.cast_signed());
     loop {
         sleep(ROUND).await;
         let (mut findings, mut stalled, mut unwritten_bytes) = (Vec::new(), 0, 0);
         for (at, progress) in disks.iter_mut().enumerate() {
-            let (health, gate) = (logs.health(at), &shared.gates[at]);
+            let (health, gate) = (logs.health(at), &shared.directories[at].gate);
             if health.is_offline() {
                 continue;
             }
             let was_stalled = health.is_stalled();
             progress.on_round(health, gate.take_has_queued());
             // Producers that wait for syncs never fill the backlog, because they limit their requests in flight.
-            progress.slow_syncs.push(shared.sync_queues[at].is_behind());
+            progress.slow_syncs.push(shared.directories[at].syncs.is_behind());
             // The backup and followers that catch up use the same threads. That matters only while a client reads, too.
             let reads = replicas.client_reads_of(at);
             progress
@@ -85,10 +90,10 @@ async fn watch(replicas: Arc<ReplicaManager>) {
 /// The age of the oldest record that a power cut could take. Only the committer knows it, so it is NaN without a journal.
 fn unsynced_seconds(replicas: &ReplicaManager) -> f64 {
     let mut oldest = Duration::ZERO;
-    for (at, queue) in replicas.shared.sync_queues.iter().enumerate() {
+    for (at, queues) in replicas.shared.directories.iter().enumerate() {
         match replicas.logs.journal(at) {
             Ok(journal) if !journal.is_enabled() => return f64::NAN,
-            Ok(_) => oldest = oldest.max(queue.longest_wait()),
+            Ok(_) => oldest = oldest.max(queues.syncs.longest_wait()),
             Err(_) => {}
         }
     }

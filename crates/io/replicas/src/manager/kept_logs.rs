@@ -63,7 +63,7 @@ impl ReplicaManager {
     async fn tend_kept_logs(self: &Arc<Self>, until: Instant) -> Option<KeptBytes> {
         // The logs are listed first, so that the image has the deletion of each.
         let (logs, image) = (self.kept_logs(), self.shared.image.load_full());
-        if logs.is_empty() || !*self.sorted_out.lock() {
+        if logs.is_empty() || self.applied.lock().is_none() {
             return logs.is_empty().then(KeptBytes::new);
         }
         let count = logs.len();

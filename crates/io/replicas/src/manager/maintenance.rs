@@ -230,7 +230,7 @@ async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kind
 /// holds for the promises to sync. Changes during a write share the next one.
 async fn write_urgent_checkpoints(replicas: Arc<ReplicaManager>, directory: usize) {
     loop {
-        replicas.shared().log_start_moved(directory).await;
+        replicas.shared.directories[directory].checkpoint_due.notified().await;
         let job = Arc::clone(&replicas);
         // After an error, the periodic checkpoint retries.
         let urgent = [Checkpoint::LogStartOffset, Checkpoint::SyncedFrom];

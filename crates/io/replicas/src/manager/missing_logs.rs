@@ -1,10 +1,12 @@
-//! Warns about replicas whose log is missing at startup, before empty logs are created for them. The usual cause is an
-//! unmounted disk.
+//! Finds the replicas whose log is missing at startup, and warns about them. The usual cause is an unmounted disk.
 
 use metadata::MetadataImage;
 use metadata::proto::{ClusterEvent, EventKind};
+use partition::ReplicaState;
+use types::TopicIdPartition;
 
 use super::ReplicaManager;
+use super::table::Replica;
 
 /// Maximum number of partitions listed in one warning.
 const NAMED: usize = 20;
@@ -23,12 +25,27 @@ pub(super) struct MissingLogs {
 }
 
 impl ReplicaManager {
-    /// Warns once about replicas without a log, when the first metadata image is applied. Does nothing while a
+    /// Marks the replicas without a log as lost (EMPTY-1), when the first metadata image is applied. Does nothing while a
     /// directory is offline: that directory may hold the logs, so no empty ones are created.
-    pub(super) fn warn_of_missing_logs(&self, image: &MetadataImage) {
-        if *self.sorted_out.lock() || self.logs.any_offline() {
+    pub(super) fn note_lost_logs(&self, image: &MetadataImage) {
+        if self.applied.lock().is_some() || self.logs.any_offline() {
             return;
         }
+        self.warn_of_missing_logs(image);
+        if !bugs::is_planted(bugs::Bug::LostLogCountsAsClean) {
+            for id in self.without_log(image) {
+                self.table.lock().replace(id, Replica::Lost);
+            }
+        }
+    }
+
+    fn without_log(&self, image: &MetadataImage) -> Vec<TopicIdPartition> {
+        let (claimed, table) = (self.logs.claimed_replicas(), self.table.lock());
+        let assigned = image.partitions_of(self.shared.local);
+        Vec::from_iter(assigned.filter(|id| table.state(*id) == ReplicaState::Absent && !claimed.contains(id)))
+    }
+
+    fn warn_of_missing_logs(&self, image: &MetadataImage) {
         let MissingLogs { copied, offline, lost } = self.missing_logs(image);
         let empty_directories = self.logs.empty_directories().join(", ");
         if !copied.is_empty() {
@@ -78,17 +95,13 @@ impl ReplicaManager {
     }
 
     pub(super) fn missing_logs(&self, image: &MetadataImage) -> MissingLogs {
-        let claimed = self.logs.claimed_replicas();
-        let (hosted, found) = (self.hosted.read(), self.found.lock());
         let mut missing = MissingLogs::default();
-        for id in image.partitions_of(self.shared.local) {
+        for id in self.without_log(image) {
             let (Some(registration), Some(topic)) = (image.partition(id), image.topic_by_id(id.topic_id)) else {
                 continue;
             };
             // A missing log is expected if the partition is new, or if a reassignment is adding this replica.
-            let is_coming = registration.is_new() || registration.adding.contains(&self.shared.local);
-            let is_here = found.contains_key(&id) || hosted.contains_key(&id) || claimed.contains(&id);
-            if is_coming || is_here || self.logs.directory_of_unopened(id).is_some() {
+            if registration.is_new() || registration.adding.contains(&self.shared.local) {
                 continue;
             }
             let name = format!("{}/{}", topic.name, id.partition);

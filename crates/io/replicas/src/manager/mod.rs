@@ -1,7 +1,7 @@
 //! The replicas on this broker: created, changed and removed as the metadata says.
 //!
-//! Start with `replica_manager`, the counterpart of Kafka's `ReplicaManager`. `maintenance`, `cleaner` and
-//! `directory_watch` are its background tasks.
+//! Start with `replica_manager`, the counterpart of Kafka's `ReplicaManager`. `table` has the state of each replica, and
+//! `reconciler` changes it. `maintenance`, `cleaner` and `directory_watch` are background tasks.
 
 mod checkpoints;
 mod cleaner;
@@ -14,13 +14,13 @@ mod idle_producers;
 mod kept_logs;
 mod kept_room;
 mod key_memory;
-mod lost_logs;
+mod log_dir;
 mod lost_records;
 mod maintenance;
 mod missing_logs;
 mod moved_logs;
 mod moves;
-mod postponed;
+mod reconciler;
 mod removal;
 mod replica_manager;
 mod rescue;
@@ -33,6 +33,7 @@ mod shutdown;
 mod slow_disk_tests;
 mod summaries;
 mod sync_turns;
+mod table;
 mod tasks;
 mod tiered_recovery;
 mod undelete;

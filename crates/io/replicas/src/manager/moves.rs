@@ -172,20 +172,10 @@ impl ReplicaManager {
         }
     }
 
-    /// The directory in which a new replica must be created, if any. If the replica has a log on disk that isn't open
-    /// yet, this is that log's directory (UNOPENED-1). Otherwise it is the one requested with AlterReplicaLogDirs. Also
-    /// increments that directory's partition count.
+    /// The directory that AlterReplicaLogDirs has requested for a new replica, if it can take one.
     pub(super) fn preferred_directory(&self, id: TopicIdPartition, cordoned: &[usize]) -> Option<usize> {
-        if let Some(at) = self.logs.directory_of_unopened(id) {
-            self.logs.take_place(at);
-            return Some(at);
-        }
         let to = self.moves.preferred.lock().remove(&id)?;
-        if self.logs.health(to).is_offline() || cordoned.contains(&to) {
-            return None;
-        }
-        self.logs.take_place(to);
-        Some(to)
+        (!self.logs.health(to).is_offline() && !cordoned.contains(&to)).then_some(to)
     }
 
     /// Stops all moves. Waits up to 10 s for a future replica that is replacing the current log.
@@ -305,13 +295,13 @@ impl ReplicaManager {
                 Some((back, Err(error))) => {
                     self.warn_of_failure(moving, from, &error);
                     if matches!(error, RelocationError::Unknown(_)) {
-                        return self.give_up_replica(moving);
+                        return self.mark_offline([partition.id()]);
                     }
                     return self.abandon(moving, back).await;
                 }
                 // A directory went offline, so it is unknown whether the future replica replaced the current log. Take
                 // the replica offline.
-                None => return self.give_up_replica(moving),
+                None => return self.mark_offline([partition.id()]),
             }
         }
     }
@@ -413,14 +403,6 @@ impl ReplicaManager {
         {
             self.fetchers.follow(partition, leader, registration.leader_epoch);
         }
-    }
-
-    fn give_up_replica(&self, moving: &Move) {
-        let id = moving.partition.id();
-        self.hosted.write().remove(&id);
-        self.mark_offline(vec![id]);
-        self.fetchers.unfollow(id);
-        moving.partition.give_up();
     }
 
     async fn throttle(&self, moving: &Move, copied: u64) {

@@ -1,27 +1,29 @@
 //! Removes replicas and logs from this broker. A log is deleted only on proof, and is otherwise set aside (KEEP-1 of
 //! `metadata`). Directories are renamed immediately, in batches, and deleted after `file.delete.delay.ms`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::levels::Level;
-use metadata::{ImageDelta, LogFate, MOVE_UNCHECKED, MetadataImage, StoredLog, TOPIC_REPLACED, fate_of, was_copied};
-use partition::MovedLog;
+use metadata::{LogFate, MOVE_UNCHECKED, StoredLog, TOPIC_REPLACED, fate_of, was_copied};
+use partition::{MovedLog, ReplicaState, SyncPromise};
 use storage::{DirectoryRemoval, KeptNote, SetAsideNote};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 use types::{LeaderEpoch, Offset, TopicIdPartition, TopicName, TopicPartition};
 
 use super::ReplicaManager;
+use super::creation::Settings;
+use super::reconciler::Target;
 use super::set_aside::note_of;
-use crate::logs::FoundLog;
-use crate::partition::Partition;
+use super::table::Replica;
+use crate::logs::{FoundLog, Place};
+use crate::partition::{LogOffsets, Partition};
 
-/// How often the removal of a replica checks whether a stalled disk has released its lock.
-const STUCK_PAUSE: Duration = Duration::from_millis(500);
 const TOPIC_KEPT: &str = "its topic was deleted, and is kept for `klamm topic undelete`";
 
-struct Retiring {
+/// A log that leaves its place.
+pub(super) struct Retiring {
     id: TopicIdPartition,
     name: TopicPartition,
     /// The time from the rename of the partition's directory to its deletion (`file.delete.delay.ms`).
@@ -32,24 +34,80 @@ struct Retiring {
     note: Option<SetAsideNote>,
 }
 
-/// The logs to remove, by the index of their log directory.
-type ByDirectory = BTreeMap<usize, Vec<Retiring>>;
-
 impl ReplicaManager {
-    /// Removes these replicas, which have moved to other brokers. Waits until their directories are renamed (POSTPONE-1).
-    pub(super) async fn remove(
-        self: &Arc<Self>,
-        image: &Arc<MetadataImage>,
-        leaving: Vec<(TopicIdPartition, TopicName)>,
-    ) {
-        let (applied, image, local) = (self.applied.lock().clone(), Arc::clone(image), self.shared.local);
-        let note = move |partition: &Partition| {
-            let (id, status) = (partition.id(), partition.status());
-            let change = applied
-                .as_ref()
-                .and_then(|it| it.partition(id))
-                .zip(image.partition(id));
-            let is_copied = change.is_some_and(|(before, after)| was_copied(local, before, after));
+    /// Takes a log out of use that the metadata no longer gives to this broker. Returns it with its directory.
+    pub(super) fn begin_removal(
+        &self,
+        target: Target<'_>,
+        id: TopicIdPartition,
+        settings: &mut Settings,
+    ) -> Option<(usize, Retiring)> {
+        let image = target.image;
+        let fate = |log: StoredLog<'_>| fate_of(image, self.shared.local, log);
+        let (directory, mut log) = self.retire(id, |partition| self.note_of_removed(target, partition), fate)?;
+        let is_replaced = image
+            .topic(log.name.topic.as_str())
+            .is_some_and(|it| it.id != id.topic_id);
+        if target.delta.topics_forgotten.contains(&id.topic_id) {
+            log.delay = Duration::ZERO;
+        } else if log.ending.is_none() && !is_replaced && self.logs.directory_of_unopened(id).is_none() {
+            // An unopened log gets no delay, because its disk was full.
+            log.delay = self
+                .settings_of(image, id, &log.name.topic, settings)
+                .log
+                .file_delete_delay;
+        }
+        Some((directory, log))
+    }
+
+    /// Marks a log as removing. `note` decides on the log of a serving replica, and `fate` on any other.
+    pub(super) fn retire(
+        &self,
+        id: TopicIdPartition,
+        note: impl FnOnce(&Partition) -> Option<SetAsideNote>,
+        fate: impl FnOnce(StoredLog<'_>) -> LogFate,
+    ) -> Option<(usize, Retiring)> {
+        let mut table = self.table.lock();
+        let (place, offsets) = table.with(id, |replica| {
+            let offsets = match replica {
+                Replica::Serving(partition) => Some(partition.log_offsets()),
+                Replica::Open(found) => Some(offsets_of(found)),
+                Replica::Unopened(_) => None,
+                _ => return None,
+            };
+            Some((replica.place()?, offsets))
+        })?;
+        let (directory, name) = (place.directory, name_of(id, place.topic.clone()));
+        let old = table.replace(id, Replica::Removing { place, offsets });
+        drop(table);
+        let (mut delay, mut ending) = (Duration::ZERO, None);
+        let note = match old {
+            Replica::Serving(partition) => {
+                self.fetchers.unfollow(id);
+                partition.retire();
+                delay = partition.settings().log.file_delete_delay;
+                note(ending.insert(partition))
+            }
+            Replica::Open(found) => note_of_found(id, found, fate),
+            _ => self.note_of_unopened(id, &name, directory, fate),
+        };
+        let log = Retiring {
+            id,
+            name,
+            delay,
+            ending,
+            note,
+        };
+        Some((directory, log))
+    }
+
+    /// The note for the log of a replica that has moved, or whose topic is gone. `None` if the log is deleted.
+    fn note_of_removed(&self, target: Target<'_>, partition: &Partition) -> Option<SetAsideNote> {
+        let (id, status, local) = (partition.id(), partition.status(), self.shared.local);
+        if let Some(after) = target.image.partition(id) {
+            let applied = self.applied.lock().clone();
+            let before = applied.as_ref().and_then(|it| it.partition(id));
+            let is_copied = before.is_some_and(|before| was_copied(local, before, after));
             let moved = MovedLog {
                 committed: status.high_watermark,
                 epoch: partition.copy_offer(status.high_watermark).epoch_before_end,
@@ -57,116 +115,57 @@ impl ReplicaManager {
                 end: if is_copied { Offset::ZERO } else { status.log_end_offset },
                 last_epoch: partition.copy_offer(status.log_end_offset).epoch_before_end,
             };
-            Some(SetAsideNote {
+            return Some(SetAsideNote {
                 moved: Some(moved),
                 ..note_of(partition, MOVE_UNCHECKED)
-            })
-        };
-        let retiring = self.end_replicas(leaving).await;
-        self.retire_or_postpone(retiring, note).await;
-    }
-
-    /// Removes the replicas of the topics that `image` no longer has.
-    pub(super) async fn remove_topics(self: &Arc<Self>, image: &Arc<MetadataImage>, delta: &ImageDelta) {
-        let of_them = |id: &TopicIdPartition| Some((*id, delta.topics_deleted.get(&id.topic_id)?.clone()));
-        let leaving = self.hosted.read().keys().filter_map(of_them).collect();
-        let (image, set_aside, local) = (Arc::clone(image), delta.topics_set_aside.clone(), self.shared.local);
-        let note = move |partition: &Partition| {
-            let end = partition.status().log_end_offset;
-            let log = StoredLog {
-                id: partition.id(),
-                topic: partition.topic(),
-                last_epoch: None,
-                is_empty: end == Offset::ZERO,
-            };
-            match fate_of(&image, local, log) {
-                fate @ LogFate::Kept { .. } => Some(SetAsideNote {
-                    kept: kept_note(fate, Some(end), partition.log_offsets().promise.is_binding()),
-                    ..note_of(partition, TOPIC_KEPT)
-                }),
-                LogFate::SetAside(_) if set_aside.contains(&log.id.topic_id) => {
-                    Some(note_of(partition, TOPIC_REPLACED))
-                }
-                _ => None,
-            }
-        };
-        let mut retiring = self.end_replicas(leaving).await;
-        for log in retiring.values_mut().flatten() {
-            if delta.topics_forgotten.contains(&log.id.topic_id) {
-                log.delay = Duration::ZERO;
-            }
-        }
-        self.retire_or_postpone(retiring, note).await;
-    }
-
-    /// Takes replicas out of service, except those whose lock a stalled disk holds. All leave the map of replicas.
-    async fn end_replicas(&self, leaving: Vec<(TopicIdPartition, TopicName)>) -> ByDirectory {
-        let mut retiring = ByDirectory::new();
-        for (id, topic) in leaving {
-            self.fetchers.unfollow(id);
-            let Some(partition) = self.hosted.write().remove(&id) else {
-                continue;
-            };
-            if partition.is_responsive().await {
-                partition.retire();
-            }
-            retiring.entry(partition.directory()).or_default().push(Retiring {
-                id,
-                name: name_of(id, topic),
-                delay: partition.settings().log.file_delete_delay,
-                note: None,
-                ending: Some(partition),
             });
         }
-        retiring
-    }
-
-    /// Removes the logs from startup whose name belongs to a topic with another id (RM-1). Call it before the replicas
-    /// in `ids` are created, because a new log needs the directory name of the old one.
-    pub(super) async fn remove_replaced(self: &Arc<Self>, image: &MetadataImage, ids: &BTreeSet<TopicIdPartition>) {
-        let ignores_case = self.logs.ignores_case();
-        let fate = |log: StoredLog<'_>| {
-            let replaces = |topic_id| {
-                let new = TopicIdPartition { topic_id, ..log.id };
-                new != log.id && self.is_assigned(image, new) && ids.contains(&new)
-            };
-            let name = log.topic.as_str();
-            let is_replaced = if ignores_case && !self.is_assigned(image, log.id) {
-                image
-                    .topics()
-                    .any(|topic| topic.name.as_str().eq_ignore_ascii_case(name) && replaces(topic.id))
-            } else {
-                image.topic(name).is_some_and(|topic| replaces(topic.id))
-            };
-            if is_replaced {
-                fate_of(image, self.shared.local, log)
-            } else {
-                LogFate::Served
-            }
+        let end = status.log_end_offset;
+        let log = StoredLog {
+            id,
+            topic: partition.topic(),
+            last_epoch: None,
+            is_empty: end == Offset::ZERO,
         };
-        self.retire_or_postpone(self.take_stored(fate, |_| Duration::ZERO), no_note)
-            .await;
+        match fate_of(target.image, local, log) {
+            fate @ LogFate::Kept { .. } => Some(SetAsideNote {
+                kept: kept_note(fate, Some(end), partition.log_offsets().promise.is_binding()),
+                ..note_of(partition, TOPIC_KEPT)
+            }),
+            LogFate::SetAside(_) if target.delta.topics_set_aside.contains(&id.topic_id) => {
+                Some(note_of(partition, TOPIC_REPLACED))
+            }
+            _ if target.delta.topics_deleted.contains_key(&id.topic_id) => None,
+            fate => reason_of(fate).map(|reason| note_of(partition, reason)),
+        }
     }
 
-    /// Removes the logs on disk that belong to no replica of this broker. Does nothing until the metadata image holds
-    /// this broker's registration, because an older image may lack some of its replicas.
-    pub(super) async fn remove_strays(self: &Arc<Self>, image: &Arc<MetadataImage>) {
-        if image
-            .broker(self.shared.local)
-            .is_none_or(|broker| broker.epoch != self.shared.broker_epoch())
-        {
-            return;
-        }
-        *self.sorted_out.lock() = true;
-        if self.postponed.is_running() {
-            // A postponed task may be opening one of these logs.
-            return;
-        }
-        // An unopened log has no replica that a later deletion or reassignment would remove. So each image is checked.
-        let fate = |log: StoredLog<'_>| fate_of(image, self.shared.local, log);
-        let delay = |topic: &TopicName| self.settings(image, topic).log.file_delete_delay;
-        self.retire_or_postpone(self.take_stored(fate, delay), no_note).await;
-        self.found.lock().shrink_to_fit();
+    fn note_of_unopened(
+        &self,
+        id: TopicIdPartition,
+        name: &TopicPartition,
+        directory: usize,
+        fate: impl FnOnce(StoredLog<'_>) -> LogFate,
+    ) -> Option<SetAsideNote> {
+        // The removal decrements the directory's partition count, which didn't include the unopened log.
+        self.logs.take_place(directory);
+        let fate = fate(StoredLog {
+            id,
+            topic: &name.topic,
+            last_epoch: None,
+            is_empty: false,
+        });
+        let offsets = self.logs.offsets_of_unopened(directory, id);
+        Some(SetAsideNote {
+            moved: (fate == LogFate::Moved).then_some(MovedLog {
+                committed: offsets.high_watermark,
+                epoch: LeaderEpoch::NONE,
+                end: Offset(i64::MAX),
+                last_epoch: LeaderEpoch::NONE,
+            }),
+            kept: kept_note(fate, None, false),
+            ..SetAsideNote::new(name.clone(), Some(id.topic_id), reason_of(fate)?).with_offsets(offsets)
+        })
     }
 
     /// Sets all logs aside that were found at startup, because the controllers have lost metadata. Returns false if a
@@ -174,204 +173,112 @@ impl ReplicaManager {
     pub(crate) async fn set_all_aside(self: &Arc<Self>) -> bool {
         let _one = self.applying.lock().await;
         let fate = |_: StoredLog<'_>| LogFate::SetAside("the controllers lost metadata that the broker had seen");
-        self.retire_directories(self.take_stored(fate, |_| Duration::ZERO))
-            .await
+        // Two directories may have a log of one partition. The second one appears when the first has gone.
+        loop {
+            let ids = Vec::from_iter(self.table.lock().unserved().map(|(id, _)| id));
+            let mut retiring: BTreeMap<usize, Vec<Retiring>> = BTreeMap::new();
+            for (directory, log) in ids.into_iter().filter_map(|id| self.retire(id, |_| None, fate)) {
+                retiring.entry(directory).or_default().push(log);
+            }
+            if retiring.is_empty() {
+                return true;
+            }
+            let mut are_aside = true;
+            for (directory, logs) in retiring {
+                are_aside &= self.remove_logs(directory, logs).await;
+            }
+            if !are_aside {
+                return false;
+            }
+        }
     }
 
-    /// Takes the logs that no replica uses, and that are to be deleted or set aside.
-    fn take_stored(
-        &self,
-        fate: impl Fn(StoredLog<'_>) -> LogFate,
-        delay: impl Fn(&TopicName) -> Duration,
-    ) -> ByDirectory {
-        let mut retiring = ByDirectory::new();
-        self.add_found(&mut retiring, &fate, delay);
-        self.add_unopened(&mut retiring, &fate);
+    pub(super) fn submit_removal(self: &Arc<Self>, directory: usize, logs: Vec<Retiring>) {
         let mut deleted: BTreeMap<&TopicName, Vec<i32>> = BTreeMap::new();
-        for Retiring { name, .. } in retiring
-            .values()
-            .flatten()
-            .filter(|log| log.note.as_ref().is_none_or(|note| note.moved.is_some()))
-        {
+        let is_deleted = |log: &&Retiring| log.note.as_ref().is_none_or(|note| note.moved.is_some());
+        for Retiring { name, .. } in logs.iter().filter(|log| log.ending.is_none()).filter(is_deleted) {
             deleted.entry(&name.topic).or_default().push(name.partition.0);
         }
         for (topic, partitions) in deleted {
             tracing::info!(%topic, ?partitions, "deleting logs of deleted topics or moved replicas");
         }
-        retiring
+        let replicas = Arc::clone(self);
+        self.submit(
+            directory,
+            async move { _ = replicas.remove_logs(directory, logs).await },
+        );
     }
 
-    fn add_found(
-        &self,
-        retiring: &mut ByDirectory,
-        fate: impl Fn(StoredLog<'_>) -> LogFate,
-        delay: impl Fn(&TopicName) -> Duration,
-    ) {
-        let fate = |id: TopicIdPartition, found: &FoundLog| {
-            fate(StoredLog {
-                id,
-                topic: &found.topic,
-                last_epoch: found.log.latest_epoch(),
-                is_empty: found.log.log_end_offset() == Offset::ZERO,
-            })
-        };
-        let is_unwanted = |id: &TopicIdPartition, found: &mut FoundLog| fate(*id, found) != LogFate::Served;
-        let unwanted: Vec<_> = self.found.lock().extract_if(is_unwanted).collect();
-        for (id, found) in unwanted {
-            let (name, fate) = (name_of(id, found.topic.clone()), fate(id, &found));
-            let end = found.log.log_end_offset();
-            let committed = found.high_watermark.min(end);
-            let [epoch, last_epoch] =
-                [committed, end].map(|end| found.log.epoch_at(end.plus(-1)).unwrap_or(LeaderEpoch::NONE));
-            let moved = (fate == LogFate::Moved).then_some(MovedLog {
-                committed,
-                epoch,
-                end,
-                last_epoch,
-            });
-            retiring.entry(found.directory).or_default().push(Retiring {
-                id,
-                delay: delay(&name.topic),
-                name,
-                ending: None,
-                note: reason_of(fate).map(|reason| SetAsideNote {
-                    moved,
-                    kept: kept_note(fate, Some(end), found.synced_from.is_some()),
-                    ..found.into_note(id, reason)
-                }),
-            });
-        }
-    }
-
-    /// Adds the unwanted ones of the unopened logs in online directories. They get no delay, because their disk was
-    /// full.
-    fn add_unopened(&self, retiring: &mut ByDirectory, fate: impl Fn(StoredLog<'_>) -> LogFate) {
-        for (id, name, directory) in self.logs.unopened_logs() {
-            let fate = fate(StoredLog {
-                id,
-                topic: &name.topic,
-                last_epoch: None,
-                is_empty: false,
-            });
-            if fate == LogFate::Served || self.logs.health(directory).is_offline() {
-                continue;
-            }
-            // The removal decrements the directory's partition count, which didn't include the unopened log.
-            self.logs.take_place(directory);
-            let offsets = self.logs.offsets_of_unopened(directory, id);
-            let note = |reason| SetAsideNote::new(name.clone(), Some(id.topic_id), reason).with_offsets(offsets);
-            let moved = (fate == LogFate::Moved).then_some(MovedLog {
-                committed: offsets.high_watermark,
-                epoch: LeaderEpoch::NONE,
-                end: Offset(i64::MAX),
-                last_epoch: LeaderEpoch::NONE,
-            });
-            let note = reason_of(fate).map(|reason| SetAsideNote {
-                moved,
-                kept: kept_note(fate, None, false),
-                ..note(reason)
-            });
-            retiring.entry(directory).or_default().push(Retiring {
-                id,
-                name,
-                delay: Duration::ZERO,
-                ending: None,
-                note,
-            });
-        }
-    }
-
-    pub(super) fn is_assigned(&self, image: &MetadataImage, id: TopicIdPartition) -> bool {
-        let registration = image.partition(id);
-        registration.is_some_and(|registration| registration.replicas.contains(&self.shared.local))
-    }
-
-    /// Renames the logs' directories, now or after a stall (POSTPONE-1). `note` says which replicas' logs are set aside.
-    async fn retire_or_postpone(
-        self: &Arc<Self>,
-        retiring: ByDirectory,
-        note: impl Fn(&Partition) -> Option<SetAsideNote> + Clone + Send + 'static,
-    ) {
-        for (directory, mut logs) in retiring {
-            let (replicas, note) = (Arc::clone(self), note.clone());
-            let retire = async move {
-                for log in &mut logs {
-                    let Some(partition) = &log.ending else { continue };
-                    while !partition.is_responsive().await {
-                        if partition.health().is_offline() {
-                            return;
-                        }
-                        sleep(STUCK_PAUSE).await;
-                    }
-                    partition.retire();
-                    log.note = note(partition);
-                }
-                replicas.retire_directories([(directory, logs)].into()).await;
-            };
-            self.or_postpone(directory, retire, |_, ()| {}).await;
-        }
-    }
-
-    /// Renames the logs' directories. Returns whether all logs that had to be set aside were.
-    async fn retire_directories(self: &Arc<Self>, retiring: ByDirectory) -> bool {
-        let mut all_aside = true;
-        for (directory, retiring) in retiring {
-            let (mut kept, mut deleted) = (Vec::new(), Vec::new());
-            let spare = self.spare_logs(directory, &retiring).await;
-            for mut log in retiring {
-                if bugs::is_planted(bugs::Bug::DeleteUnknownLogs) {
+    /// A worker's job: renames the logs' directories. Returns whether all logs that had to be set aside were.
+    async fn remove_logs(self: &Arc<Self>, directory: usize, mut logs: Vec<Retiring>) -> bool {
+        let ids = Vec::from_iter(logs.iter().map(|log| log.id));
+        let prepare = move |replicas: &Self| {
+            for log in &mut logs {
+                log.ending.take().inspect(|partition| partition.end_flushes());
+                if replicas.is_spare(directory, log) || bugs::is_planted(bugs::Bug::DeleteUnknownLogs) {
                     log.note = None;
                 }
-                match log.note.take().filter(|_| !spare.contains(&log.id)) {
-                    Some(note) => kept.push((note, log.ending)),
-                    None => deleted.push(log),
-                }
             }
-            if !kept.is_empty() {
-                all_aside &= self.set_aside(directory, kept).await;
-            }
-            if !deleted.is_empty() {
-                self.delete_directories(directory, deleted).await;
-            }
+            logs
+        };
+        let Some(logs) = self.on_directory(directory, prepare).await else {
+            self.mark_offline(ids);
+            return false;
+        };
+        for log in &logs {
+            let (topic, offsets) = (log.name.topic.clone(), None);
+            let place = Place { directory, topic };
+            self.table.lock().replace(log.id, Replica::Removing { place, offsets });
         }
-        all_aside
+        let (kept, deleted): (Vec<_>, Vec<_>) = logs.into_iter().partition(|log| log.note.is_some());
+        let (kept, notes): (Vec<_>, Vec<_>) = kept.into_iter().filter_map(|log| Some((log.id, log.note?))).unzip();
+        let are_aside = notes.is_empty() || self.set_aside(directory, notes).await;
+        self.end_removals(directory, kept, are_aside);
+        if !deleted.is_empty() {
+            let ids = Vec::from_iter(deleted.iter().map(|log| log.id));
+            self.delete_directories(directory, deleted).await;
+            self.end_removals(directory, ids, true);
+        }
+        are_aside
     }
 
-    /// The logs of moved replicas that have neither offsets to check nor files with damaged bytes.
-    async fn spare_logs(&self, directory: usize, retiring: &[Retiring]) -> BTreeSet<TopicIdPartition> {
+    fn end_removals(&self, directory: usize, ids: Vec<TopicIdPartition>, may_return: bool) {
+        for id in ids {
+            match self.logs.place_of_unopened(id) {
+                // The log lacked the room to leave. `make_missing` tries again.
+                Some(place) if place.directory == directory => {
+                    self.table.lock().replace(id, Replica::Unopened(place));
+                }
+                Some(place) => drop(self.table.lock().advance(id, Replica::Unopened(place))),
+                None if may_return => drop(self.table.lock().advance(id, Replica::Absent)),
+                None => self.mark_offline([id]),
+            }
+        }
+    }
+
+    /// Whether this is the log of a moved replica, with neither offsets to check nor files with damaged bytes.
+    fn is_spare(&self, directory: usize, log: &Retiring) -> bool {
         // Release 0.2 answers no check.
         let can_check = self.shared.image.load().level() >= Level::KEEP_AND_HEAL;
-        let needs_no_check = |log: &Retiring| {
-            let note = log.note.as_ref()?;
-            (note.moved?.end <= note.offsets?.log_start_offset || !can_check).then(|| (log.id, log.name.clone()))
-        };
-        let mut spare: Vec<_> = retiring.iter().filter_map(needs_no_check).collect();
-        if spare.is_empty() {
-            return BTreeSet::new();
-        }
-        let logs = Arc::clone(&self.logs);
-        let listed = self.pool_of(directory).run(move || {
-            spare.retain(|(_, name)| !logs.may_have_damaged_bytes(directory, name));
-            spare.into_iter().map(|(id, _)| id).collect()
-        });
-        self.unless_offline(directory, listed).await.unwrap_or_default()
+        let is_checked = |note: &SetAsideNote| Some(note.moved?.end <= note.offsets?.log_start_offset || !can_check);
+        log.note.as_ref().and_then(is_checked) == Some(true) && !self.logs.may_have_damaged_bytes(directory, &log.name)
+    }
+
+    /// Whether a removal is waiting for a slow or stalled disk.
+    pub(super) fn has_overdue_removal(&self) -> bool {
+        let table = self.table.lock();
+        table
+            .overdue()
+            .iter()
+            .any(|id| table.state(*id) == ReplicaState::Removing)
     }
 
     async fn delete_directories(self: &Arc<Self>, directory: usize, retiring: Vec<Retiring>) {
         self.note_removal(directory);
-        let logs = Arc::clone(&self.logs);
         let delays: Vec<Duration> = retiring.iter().map(|retiring| retiring.delay).collect();
-        let retire = move || {
-            let end = |retiring: Retiring| {
-                if let Some(partition) = retiring.ending {
-                    partition.end_flushes();
-                }
-                (retiring.name, retiring.id.topic_id)
-            };
-            logs.retire(directory, &retiring.into_iter().map(end).collect::<Vec<_>>())
-        };
-        let retired = self.pool_of(directory).run(retire);
-        let retired = self.unless_offline(directory, retired).await;
+        let names = Vec::from_iter(retiring.into_iter().map(|log| (log.name, log.id.topic_id)));
+        let retire = move |replicas: &Self| replicas.logs.retire(directory, &names);
+        let retired = self.on_directory(directory, retire).await;
         // A checkpoint that was written meanwhile may still list an unopened log, which only `retire` has dropped.
         self.note_removal(directory);
         match retired {
@@ -417,8 +324,36 @@ impl ReplicaManager {
     }
 }
 
-fn no_note(_: &Partition) -> Option<SetAsideNote> {
-    None
+/// The checkpoint entries of a log without a replica.
+pub(super) fn offsets_of(found: &FoundLog) -> LogOffsets {
+    LogOffsets::of(&found.log, found.high_watermark, SyncPromise::found(found.synced_from))
+}
+
+/// Closes a log without a replica. Returns `None` if it is deleted.
+fn note_of_found(
+    id: TopicIdPartition,
+    found: FoundLog,
+    fate: impl FnOnce(StoredLog<'_>) -> LogFate,
+) -> Option<SetAsideNote> {
+    let end = found.log.log_end_offset();
+    let fate = fate(StoredLog {
+        id,
+        topic: &found.topic,
+        last_epoch: found.log.latest_epoch(),
+        is_empty: end == Offset::ZERO,
+    });
+    let committed = found.high_watermark.min(end);
+    let [epoch, last_epoch] = [committed, end].map(|end| found.log.epoch_at(end.plus(-1)).unwrap_or(LeaderEpoch::NONE));
+    Some(SetAsideNote {
+        moved: (fate == LogFate::Moved).then_some(MovedLog {
+            committed,
+            epoch,
+            end,
+            last_epoch,
+        }),
+        kept: kept_note(fate, Some(end), found.synced_from.is_some()),
+        ..found.into_note(id, reason_of(fate)?)
+    })
 }
 
 fn reason_of(fate: LogFate) -> Option<&'static str> {

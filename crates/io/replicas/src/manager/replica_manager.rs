@@ -11,16 +11,18 @@ use std::sync::atomic::Ordering::Relaxed;
 use config::BrokerDefaults;
 use metadata::levels::Level;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use storage::SeenMetadata;
 use tokio::sync::watch;
 use types::{ErrorCode, PartitionIndex, ProducerId, TopicIdPartition, TopicName};
 
-use super::checkpoints::{LastWritten, Removals};
 use super::cleaner::CleanerSettings;
 use super::creation::Settings;
+use super::log_dir::LogDir;
 use super::moves::Moves;
-use super::postponed::Postponed;
+use super::reconciler::Target;
+use super::role_news::RoleNews;
+use super::table::{Replica, ReplicaTable};
 use crate::blocking::BlockingPool;
 use crate::broker_shared::BrokerShared;
 use crate::internal_topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC};
@@ -41,37 +43,20 @@ pub struct ReplicaManager {
     pub(super) fetchers: ReplicaFetchers,
     pub(super) defaults: BrokerDefaults,
     pub(super) pool: BlockingPool,
-    /// A thread pool for each data directory, so that a hanging disk blocks only its own threads.
-    pub(super) pools: Vec<BlockingPool>,
-    /// A second thread pool for each directory, used only to read records. This keeps slow reads from delaying syncs,
-    /// checkpoints or the creation of replicas.
-    pub(super) read_pools: Vec<BlockingPool>,
-    /// The same pools, for the reads that a client waits for.
-    client_read_pools: Vec<BlockingPool>,
-    pub(super) hosted: RwLock<HashMap<TopicIdPartition, Arc<Partition>>>,
-    pub(super) found: Mutex<HashMap<TopicIdPartition, FoundLog>>,
-    /// Held while a log moves from `found` to `hosted`, and while the checkpoint writer lists both. Otherwise the
-    /// checkpoint files could omit the log.
-    pub(super) handover: Mutex<()>,
-    /// Whether a metadata image with this broker's registration has been applied. From then on, no log is reported as
-    /// missing.
-    pub(super) sorted_out: Mutex<bool>,
-    /// One lock per directory, held while its checkpoints are collected and written, so that older offsets can't
-    /// overwrite newer ones.
-    pub(super) checkpoints: Vec<Mutex<LastWritten>>,
-    /// For each directory: whether its checkpoints may still list removed replicas.
-    pub(super) removals: Vec<Removals>,
+    /// One for each entry of `log.dirs`.
+    pub(super) directories: Vec<LogDir>,
+    pub(super) table: ReplicaTable,
+    /// Changes when a directory's worker has ended a job.
+    pub(super) job_ended: watch::Sender<()>,
     /// Held while a metadata image is applied, because that creates and removes replicas.
     pub(super) applying: tokio::sync::Mutex<()>,
-    /// Replicas whose log couldn't be created because the directory was full, and those that a stall has postponed.
-    pub(super) missing: Mutex<BTreeSet<TopicIdPartition>>,
-    /// Whether a timer retries `missing`. No event announces free file descriptors, or a free lock.
+    /// Whether a timer retries the overdue replicas. No event announces free file descriptors.
     pub(super) retries_missing: AtomicBool,
-    /// Replicas whose directory is offline.
-    pub(super) offline: Mutex<BTreeSet<TopicIdPartition>>,
     pub(super) offline_changed: watch::Sender<u64>,
     pub(super) moves: Moves,
-    pub(super) postponed: Postponed,
+    /// The overdue replicas that have begun to serve, until the coordinators are told.
+    pub(super) caught_up: Mutex<BTreeSet<TopicIdPartition>>,
+    pub(super) has_caught_up: tokio::sync::Notify,
     /// The metadata that the replicas act on. `None` before the first image.
     pub(super) seen: watch::Sender<Option<SeenMetadata>>,
     /// Held during an operator's call about set-aside logs.
@@ -95,33 +80,27 @@ impl ReplicaManager {
         pool: BlockingPool,
         found: HashMap<TopicIdPartition, FoundLog>,
     ) -> Arc<Self> {
-        let checkpoints = (0..logs.directory_count()).map(|_| Mutex::default()).collect();
-        let pools = (0..logs.directory_count()).map(|_| pool.another()).collect();
-        let read_pools = Vec::from_iter((0..logs.directory_count()).map(|_| pool.another()));
-        let client_read_pools = read_pools.iter().map(BlockingPool::counted_apart).collect();
-        let removals = (0..logs.directory_count()).map(|_| Removals::default()).collect();
+        let table = ReplicaTable::default();
+        let unopened = logs.unopened_logs().into_iter();
+        let unopened = unopened.filter_map(|id| Some((id, Replica::Unopened(logs.place_of_unopened(id)?))));
+        for (id, replica) in unopened.chain(found.into_iter().map(|(id, log)| (id, Replica::Open(log)))) {
+            table.lock().replace(id, replica);
+        }
         let manager = Arc::new(Self {
             shared,
-            pools,
-            read_pools,
-            client_read_pools,
+            directories: (0..logs.directory_count()).map(|_| LogDir::new(&pool)).collect(),
             logs,
             fetchers,
             defaults,
             pool,
-            hosted: RwLock::default(),
-            found: Mutex::new(found),
-            handover: Mutex::default(),
-            sorted_out: Mutex::new(false),
-            checkpoints,
-            removals,
+            table,
+            job_ended: watch::Sender::new(()),
             applying: tokio::sync::Mutex::default(),
-            missing: Mutex::default(),
             retries_missing: AtomicBool::new(false),
-            offline: Mutex::default(),
             offline_changed: watch::Sender::new(0),
             moves: Moves::default(),
-            postponed: Postponed::default(),
+            caught_up: Mutex::default(),
+            has_caught_up: tokio::sync::Notify::new(),
             seen: watch::Sender::new(None),
             rescuing: tokio::sync::Mutex::default(),
             applied: Mutex::default(),
@@ -160,18 +139,18 @@ impl ReplicaManager {
     /// The thread pool for reads of records in a data directory.
     #[must_use]
     pub fn reads_of(&self, directory: usize) -> &BlockingPool {
-        self.read_pools.get(directory).unwrap_or(&self.pool)
+        &self.directories[directory].reads
     }
 
     /// As [`Self::reads_of`], for a client's reads. Only these can make the disk count as scarce.
     pub(crate) fn client_reads_of(&self, directory: usize) -> &BlockingPool {
-        self.client_read_pools.get(directory).unwrap_or(&self.pool)
+        &self.directories[directory].client_reads
     }
 
     /// The thread pool for a data directory's blocking work, except for reads of records.
     #[must_use]
     pub fn pool_of(&self, directory: usize) -> &BlockingPool {
-        self.pools.get(directory).unwrap_or(&self.pool)
+        &self.directories[directory].pool
     }
 
     /// The broker's static configuration, which supplies the defaults of topic settings.
@@ -183,7 +162,7 @@ impl ReplicaManager {
     /// This broker's replica of a partition.
     #[must_use]
     pub fn partition(&self, id: TopicIdPartition) -> Option<Arc<Partition>> {
-        self.hosted.read().get(&id).cloned()
+        self.table.hosted().get(&id).cloned()
     }
 
     /// This broker's replica of a partition, by the topic's name.
@@ -208,7 +187,7 @@ impl ReplicaManager {
     /// All replicas on this broker.
     #[must_use]
     pub fn partitions(&self) -> Vec<Arc<Partition>> {
-        self.hosted.read().values().cloned().collect()
+        self.table.hosted().values().cloned().collect()
     }
 
     /// The replicas in one data directory.
@@ -286,33 +265,45 @@ impl ReplicaManager {
         self.cleaner.configure(&configs);
         self.fetchers
             .configure(&configs, self.pool().cores(), image.brokers().count());
+        let target = Target { image, delta };
         if !delta.topics_deleted.is_empty() {
-            self.offline
-                .lock()
-                .retain(|id| !delta.topics_deleted.contains_key(&id.topic_id));
-            self.remove_topics(image, delta).await;
+            let mut ids = BTreeSet::from_iter(self.table.lock().unserved().map(|(id, _)| id));
+            ids.retain(|id| delta.topics_deleted.contains_key(&id.topic_id));
+            let hosted = self.partitions_that(|it| delta.topics_deleted.contains_key(&it.id().topic_id));
+            ids.extend(hosted.iter().map(|partition| partition.id()));
+            drop(hosted);
+            self.take_steps(target, ids, &mut RoleNews::default()).await;
         }
-        self.apply_configs(image, delta).await;
-        self.warn_of_missing_logs(image);
+        self.apply_configs(image, delta);
         self.note_lost_logs(image);
-        let changed = self.without_lost_logs(image, &delta.partitions_changed);
         // Partition changes are applied after configuration changes, so that a new ISR is compared with the new
         // `min.insync.replicas`.
-        self.apply_partitions(image, &changed).await;
+        self.reconcile(target, self.concerned_by(target)).await;
         if !delta.brokers_changed.is_empty() {
             // A broker may just have been unfenced, so each leader checks whether more replicas can join the ISR.
             self.check_lag().await;
-            self.hosted
-                .read()
+            self.table
+                .hosted()
                 .values()
                 .for_each(|partition| partition.on_brokers_changed());
         }
-        self.remove_strays(image).await;
         *self.applied.lock() = Some(Arc::clone(image));
     }
 
+    /// The changed partitions, and the replicas that any image may release or remove.
+    fn concerned_by(&self, target: Target<'_>) -> BTreeSet<TopicIdPartition> {
+        let (mut ids, table) = (target.delta.partitions_changed.clone(), self.table.lock());
+        let concerned = table.unserved().filter(|(id, replica)| match replica {
+            Replica::Lost | Replica::Open(_) => true,
+            Replica::Unopened(_) => !self.is_assigned(target.image, *id),
+            _ => false,
+        });
+        ids.extend(concerned.map(|(id, _)| id));
+        ids
+    }
+
     /// Gives the replicas their new settings.
-    async fn apply_configs(&self, image: &MetadataImage, delta: &ImageDelta) {
+    fn apply_configs(&self, image: &MetadataImage, delta: &ImageDelta) {
         let mut topics = BTreeSet::new();
         let mut concerns_all = false;
         for resource in &delta.configs_changed {
@@ -333,10 +324,6 @@ impl ReplicaManager {
         };
         let mut settings = Settings::new();
         for partition in partitions {
-            if !partition.is_responsive().await {
-                self.postpone_replica(partition.id());
-                continue;
-            }
             partition.apply_settings(self.settings_of(image, partition.id(), partition.topic(), &mut settings));
         }
     }

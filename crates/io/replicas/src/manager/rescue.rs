@@ -1,17 +1,15 @@
 //! The broker's part of `klamm log rescue` and `klamm log discard`. `logs::rescue` has the steps on disk.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use metadata::MetadataImage;
 use metadata::proto::{Config, ConfigEntry, LogSummary};
 use storage::{LogConfig, Retention, SetAsideLog};
 use thiserror::Error;
 use types::{TopicId, TopicIdPartition, TopicPartition};
 
 use super::ReplicaManager;
-use super::removal::name_of;
-use crate::logs::{LogManager, LogManagerError};
+use super::table::Replica;
+use crate::logs::{LogManager, LogManagerError, Place};
 use crate::partition::resolve;
 
 /// Why an operator's call about a set-aside log failed.
@@ -26,7 +24,7 @@ pub enum RescueError {
     /// A kept log was discarded or undeleted during the call.
     #[error("the kept logs have changed meanwhile: repeat the command")]
     NotKept,
-    /// The list of kept logs may be incomplete (POSTPONE-1).
+    /// The list of kept logs may be incomplete.
     #[error("the broker is still waiting for a slow or stalled disk: repeat the command when the disk has caught up")]
     Stalled,
     /// The log's data directory went offline.
@@ -38,7 +36,7 @@ pub enum RescueError {
 }
 
 /// A claimed log, with the replica that it becomes.
-type Claimed = (TopicIdPartition, TopicPartition, SetAsideLog);
+pub(super) type Claimed = (TopicIdPartition, TopicPartition, SetAsideLog);
 
 impl ReplicaManager {
     /// The retention of a topic that returns with its `kept` configuration and these overrides.
@@ -113,31 +111,21 @@ impl ReplicaManager {
         Ok(results)
     }
 
-    /// Moves the logs that were claimed for the partitions in `ids` to their places (RESCUE-2). They are then opened
-    /// like new logs. After a failure the replicas are offline, because an empty log must not replace a claimed one.
-    pub(super) async fn restore_rescued(self: &Arc<Self>, image: &MetadataImage, ids: &BTreeSet<TopicIdPartition>) {
-        let mut by_directory: BTreeMap<usize, Vec<Claimed>> = BTreeMap::new();
-        for (id, at, log) in self.logs.claimed_logs() {
-            let is_wanted = ids.contains(&id) && self.is_assigned(image, id) && self.partition(id).is_none();
-            if let Some(topic) = image.topic_by_id(id.topic_id).filter(|_| is_wanted) {
-                let name = name_of(id, topic.name.clone());
-                by_directory.entry(at).or_default().push((id, name, log));
-            }
-        }
-        for (at, claimed) in by_directory {
-            self.or_postpone(at, Arc::clone(self).restore_in(at, claimed), |_, ()| {})
-                .await;
-        }
-    }
-
-    async fn restore_in(self: Arc<Self>, at: usize, claimed: Vec<Claimed>) {
+    /// A worker's job: moves claimed logs to their places (RESCUE-2), where they are then opened. After a failure the replicas
+    /// are offline, because an empty log must not replace a claimed one.
+    pub(super) async fn restore_in(self: Arc<Self>, at: usize, claimed: Vec<Claimed>) {
+        let topics = Vec::from_iter(claimed.iter().map(|(_, name, _)| name.topic.clone()));
         let ids: Vec<TopicIdPartition> = claimed.iter().map(|(id, ..)| *id).collect();
         // A second undelete may still work on these logs.
         let _one = self.rescuing.lock().await;
-        let replicas = Arc::clone(&self);
-        let restored = self.pool_of(at).run(move || replicas.restore(at, &claimed));
-        match self.unless_offline(at, restored).await {
-            Some(Ok(())) => tracing::info!(log_count = ids.len(), "took back logs that were set aside"),
+        match self.on_directory(at, move |it| it.restore(at, &claimed)).await {
+            Some(Ok(())) => {
+                tracing::info!(log_count = ids.len(), "took back logs that were set aside");
+                for (id, topic) in ids.into_iter().zip(topics) {
+                    let place = Place { directory: at, topic };
+                    self.table.lock().advance(id, Replica::Unopened(place));
+                }
+            }
             Some(Err(error)) => {
                 let effect = "the replicas are offline until the broker restarts";
                 tracing::warn!(%error, effect, "failed to take back logs that were set aside");

@@ -13,13 +13,13 @@ const TURN_REPLICAS: usize = 2_048;
 impl ReplicaManager {
     /// The number of replicas on this broker.
     pub(crate) fn partition_count(&self) -> usize {
-        self.hosted.read().len()
+        self.table.hosted().len()
     }
 
     /// The replicas for which `is_wanted` holds. It must take no lock, because the map of replicas is locked meanwhile.
     #[must_use]
     pub fn partitions_that(&self, is_wanted: impl Fn(&Partition) -> bool) -> Vec<Arc<Partition>> {
-        let hosted = self.hosted.read();
+        let hosted = self.table.hosted();
         hosted
             .values()
             .filter(|partition| is_wanted(partition))
@@ -47,7 +47,7 @@ impl ReplicaManager {
 
     /// The replicas of a directory that have their turn in this round. On a small broker, these are all.
     pub(crate) fn partitions_in_turn(&self, directory: usize, round: usize) -> Vec<Arc<Partition>> {
-        let hosted = self.hosted.read();
+        let hosted = self.table.hosted();
         let due = hosted.iter().filter(|(id, _)| has_turn(**id, round, hosted.len()));
         let due = due.map(|(_, partition)| partition);
         due.filter(|partition| partition.directory() == directory)

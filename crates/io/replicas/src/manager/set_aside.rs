@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use metadata::proto::{Finding, FindingKind};
+use metadata::{LogFate, StoredLog};
 use storage::{CheckpointedOffsets, SetAsideLog, SetAsideNote};
 use types::TopicIdPartition;
 
@@ -14,47 +15,28 @@ use crate::partition::Partition;
 
 impl ReplicaManager {
     /// Sets a replica's log aside, and creates the replica again with an empty log. `reason` is a text for the
-    /// operator. Returns false if the broker has no such replica, or the disk failed.
+    /// operator. Returns false if the broker has no such replica, or the disk has failed or stalled.
     ///
     /// The caller ensures that the empty replica can't be elected: it must be outside the ISR and the ELR.
     pub async fn set_replica_aside(self: &Arc<Self>, id: TopicIdPartition, reason: &str) -> bool {
         let _one = self.applying.lock().await;
-        let Some(partition) = self.partition(id) else {
+        let (note, fate) = (
+            |it: &Partition| Some(note_of(it, reason)),
+            |_: StoredLog<'_>| LogFate::SetAside("its replica starts anew"),
+        );
+        let Some((directory, log)) = self.partition(id).and_then(|_| self.retire(id, note, fate)) else {
             return false;
         };
-        self.fetchers.unfollow(id);
-        self.hosted.write().remove(&id);
-        partition.retire();
-        let note = note_of(&partition, reason);
-        let done = self
-            .set_aside(partition.directory(), vec![(note, Some(partition))])
-            .await;
-        if done {
-            let image = self.shared.image.load_full();
-            self.apply_partitions(&image, &BTreeSet::from([id])).await;
-        } else {
-            self.mark_offline(vec![id]);
-        }
-        done
+        self.submit_removal(directory, vec![log]);
+        self.reconcile_applied(BTreeSet::new()).await;
+        self.partition(id).is_some()
     }
 
-    /// Sets logs of one directory aside. A log that had a replica comes with this retired replica. Returns whether all
-    /// logs were set aside.
-    pub(super) async fn set_aside(
-        self: &Arc<Self>,
-        directory: usize,
-        logs: Vec<(SetAsideNote, Option<Arc<Partition>>)>,
-    ) -> bool {
+    /// Sets logs of one directory aside. Returns whether all of them were.
+    pub(super) async fn set_aside(self: &Arc<Self>, directory: usize, notes: Vec<SetAsideNote>) -> bool {
         self.note_removal(directory);
-        let manager = Arc::clone(&self.logs);
-        let work = move || {
-            let (notes, ending): (Vec<_>, Vec<_>) = logs.into_iter().unzip();
-            for partition in ending.into_iter().flatten() {
-                partition.end_flushes();
-            }
-            manager.set_aside(directory, notes)
-        };
-        let done = self.unless_offline(directory, self.pool_of(directory).run(work)).await;
+        let work = move |replicas: &Self| replicas.logs.set_aside(directory, notes);
+        let done = self.on_directory(directory, work).await;
         // A checkpoint that was written meanwhile may still list an unopened log.
         self.note_removal(directory);
         self.report_set_aside();

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 
 use super::ReplicaManager;
+use super::table::Replica;
 use crate::logs::{LogManagerError, RecoveryThreads, on_threads};
 use crate::partition::handed_over;
 
@@ -41,6 +42,8 @@ impl ReplicaManager {
     }
 
     fn close_directory(&self, directory: usize, threads: usize) -> Result<(), LogManagerError> {
+        let is_here = |replica: &Replica| replica.place().is_some_and(|it| it.directory == directory);
+        let has_unused = self.table.lock().unserved().any(|(_, replica)| is_here(replica));
         on_threads(threads, &self.partitions_in(directory), |partition| partition.close())?;
         self.write_checkpoints(directory)?;
         let has_summaries = self.has_summaries(directory);
@@ -49,8 +52,7 @@ impl ReplicaManager {
         if let Some(seen) = seen {
             self.logs.write_seen_metadata(directory, seen);
         }
-        let has_unused = self.found.lock().values().any(|log| log.directory == directory);
-        if has_unused || self.logs.has_unopened(directory) || self.postponed.is_running() {
+        if has_unused || self.logs.has_unopened(directory) {
             tracing::info!(
                 path = %self.logs.path(directory).display(),
                 effect = "the next startup recovers the logs",

@@ -132,20 +132,29 @@ async fn metadata_is_applied_during_a_stall_and_the_logs_follow_afterwards() {
 }
 
 #[tokio::test(start_paused = true)]
-#[allow(clippy::await_holding_lock, reason = "the lock stands for a roll that hangs")]
-async fn a_topic_is_deleted_while_a_stalled_call_holds_the_lock_of_its_replica() {
-    let broker = Broker::start().await;
+async fn a_stalled_removal_holds_up_only_its_own_names_and_keeps_their_checkpoints() {
+    let disk = MemoryFileSystem::new();
+    let lone = LoneReplicas::on_disk(&["a"], &["/one", "/two"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+    let broker = Broker {
+        lone,
+        disk,
+        disk_answers: watch::Sender::new(true),
+    };
     let replicas = &broker.lone.replicas;
-    let partition = replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
-    let call = replicas.logs().health(0).begin();
-    broker.disk_answers.send_replace(false);
-    sleep(STALLED_AFTER + SECOND).await;
-    let locks = crate::partition::hold_locks(&partition);
+    let old = replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+    let (stalled, health) = (old.directory(), old.health());
+    let stall = (health.begin(), replicas.directories[stalled].worker.lock().await);
     broker.apply(&[]).await;
-    drop((locks, call));
-    broker.disk_answers.send_replace(true);
-    sleep(3 * SECOND).await;
-    assert!(partition.is_removed() && !broker.disk.exists(Path::new("/data/a-0")).unwrap());
+    broker.apply(&["a", "b"]).await;
+    assert_eq!([broker.log_end("a"), broker.log_end("b")], [None, Some(Offset::ZERO)]);
+    assert!(replicas.is_overdue(old.id()));
+    replicas.write_checkpoints(stalled).unwrap();
+    let checkpoint = health.path().join("recovery-point-offset-checkpoint");
+    let listed = storage::read_text(&broker.disk, &checkpoint).unwrap().unwrap();
+    assert!(listed.contains("a 0 0"), "{listed}");
+    drop(stall);
+    assert!(replicas.caught_up().await.contains(&old.id()));
+    assert_eq!(broker.log_end("a"), Some(Offset::ZERO));
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use config::ServerConfig;
 
-use super::{ReplicaManager, cleaner, committer, directory_watch, disk_progress, kept_logs, maintenance, moved_logs};
+use super::{
+    ReplicaManager, cleaner, committer, directory_watch, disk_progress, kept_logs, maintenance, moved_logs, reconciler,
+};
 use crate::broker_shared::DiskQueues;
 use crate::fault::FaultSink;
 use crate::healing;
@@ -17,6 +19,7 @@ impl ReplicaManager {
         committer::start(self);
         cleaner::start(self, config);
         healing::start(self, config);
+        tokio::spawn(reconciler::run(Arc::clone(self)));
         tokio::spawn(moved_logs::run(Arc::clone(self)));
         tokio::spawn(kept_logs::run(Arc::clone(self)));
         maintenance::start(self, config, queues.deletions);

@@ -67,7 +67,7 @@ impl ReplicaManager {
         wanted: Option<&BTreeSet<i32>>,
         work: impl Fn(&LogManager, usize, SetAsideLog) -> Result<T, LogManagerError> + Copy + Send + 'static,
     ) -> Result<Vec<T>, RescueError> {
-        if self.postponed.is_running() || self.logs.without_progress() >= STALLED_AFTER {
+        if self.has_overdue_removal() || self.logs.without_progress() >= STALLED_AFTER {
             return Err(RescueError::Stalled);
         }
         let (mut all, mut seen, mut results) = (self.kept_logs(), BTreeSet::new(), Vec::new());

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use metadata::proto::{LogDetails, MetadataRecord, ReplicaLogEnd};
 use metadata::{ImageDelta, MetadataImage, ReplayError};
 use parking_lot::Mutex;
+use partition::ReplicaState;
 use thiserror::Error;
 use tokio::sync::watch;
 use types::{LeaderEpoch, MetadataOffset, TopicIdPartition};
@@ -186,7 +187,7 @@ impl MetadataPublisher {
                 return partition.try_log_report();
             }
             let is_held = image.partition(id)?.awaits_log_of(self.shared.local);
-            (is_held && self.shared.damage.lost.lock().contains(&id)).then(|| ReplicaLogEnd {
+            (is_held && self.replicas.state_of(id) == ReplicaState::Lost).then(|| ReplicaLogEnd {
                 partition: Some(id.into()),
                 last_epoch: LeaderEpoch::NONE.0,
                 log_end_offset: 0,

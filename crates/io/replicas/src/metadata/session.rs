@@ -316,11 +316,10 @@ impl BrokerSession {
         let shared = self.publisher.shared();
         // A replica is noted as lost before the metadata offset rises, so the offset is read first (EMPTY-1).
         let applied_offset = self.publisher.applied().0;
-        let (damaged_replicas, lost_replicas) = shared.damage.to_report(&shared.image.load(), shared.local);
         Heartbeat {
             applied_offset,
-            damaged_replicas,
-            lost_replicas,
+            damaged_replicas: shared.damage.to_report(&shared.image.load(), shared.local),
+            lost_replicas: replicas.lost_to_report(),
             want_shutdown: *self.shutdown.borrow(),
             oldest_pending_write_ms: u64::try_from(pending.as_millis()).unwrap_or(u64::MAX),
             log_ends: self.publisher.log_end_reports(),

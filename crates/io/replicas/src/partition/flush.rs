@@ -39,10 +39,10 @@ pub(crate) enum SyncNeed {
 impl Partition {
     /// Asks the directory's committer to make the log durable.
     pub(super) fn request_flush(&self, due: Option<SyncDue>) {
-        if let Some(SyncDue { within, tail }) = due
-            && let Some(queue) = self.shared.sync_queues.get(self.directory())
-        {
-            queue.push(self.id, tail, within);
+        if let Some(SyncDue { within, tail }) = due {
+            self.shared.directories[self.directory()]
+                .syncs
+                .push(self.id, tail, within);
         }
     }
 

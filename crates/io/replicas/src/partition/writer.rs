@@ -73,7 +73,7 @@ pub(crate) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
 
 impl Partition {
     pub(super) fn gate(&self) -> &WriteGate {
-        &self.shared.gates[self.directory()]
+        &self.shared.directories[self.directory()].gate
     }
 
     /// Waits until the log's directory has room for an append of this size (GATE-1), and a thread for it (WRITER-4).
