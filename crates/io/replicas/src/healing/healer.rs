@@ -68,9 +68,12 @@ impl Patient {
     /// Checks the suspect segments, and makes one attempt to repair. Returns whether nothing is left to do.
     async fn treat(&mut self, replicas: &Arc<ReplicaManager>) -> bool {
         let partition = Arc::clone(&self.partition);
-        let is_hosted = replicas
-            .partition(partition.id())
-            .is_some_and(|hosted| Arc::ptr_eq(&hosted, &partition));
+        let is_hosted = replicas.hosts(&partition);
+        if is_hosted && partition.lacks_files() {
+            self.report(replicas, &[], None);
+            self.pause();
+            return replicas.replace_vanished(&partition).await;
+        }
         let checked = if is_hosted {
             replicas.check_suspects(&partition).await
         } else {
@@ -231,7 +234,7 @@ impl ReplicaManager {
     }
 
     /// Stops or resumes the replica's following. While it is stopped, heartbeats report the replica as damaged.
-    async fn step_back(self: &Arc<Self>, partition: &Arc<Partition>, steps_back: bool) {
+    pub(super) async fn step_back(self: &Arc<Self>, partition: &Arc<Partition>, steps_back: bool) {
         if self.shared().damage.set_stepping_back(partition.id(), steps_back) {
             self.follow_anew(partition).await;
         }

@@ -18,6 +18,7 @@ mod scrub_pace;
 mod seams;
 mod skip;
 mod tasks;
+mod vanished;
 
 pub(crate) use peer_copies::PeerCopies;
 pub(crate) use reports::DamageReports;

@@ -17,6 +17,22 @@ impl LogManager {
             .collect()
     }
 
+    /// Takes a directory offline that was deleted or unmounted while the broker ran. Returns whether it is still there. Blocks
+    /// on the disk.
+    pub(crate) fn check_present(&self, at: usize) -> bool {
+        let directory = self.open_directory(at);
+        if directory.is_ok_and(|it| matches!(it.meta_properties(), Ok(None))) {
+            self.health(at).fail("its meta.properties is gone");
+        }
+        !self.health(at).is_offline()
+    }
+
+    /// Whether an open log's directory was deleted, so that nothing is left to set aside. Blocks on the disk.
+    pub(crate) fn has_vanished(&self, at: usize, id: TopicIdPartition, name: &types::TopicPartition) -> bool {
+        let directory = self.open_directory(at);
+        !self.is_unopened(at, id) && directory.is_ok_and(|it| matches!(it.has_partition(name), Ok(false)))
+    }
+
     /// Chooses between two logs of the same partition. The log with the higher leader epoch wins, or with equal epochs
     /// the higher end offset. The losing log is set aside, because it may hold the only copy of some records.
     pub(super) fn farther(&self, id: TopicIdPartition, one: FoundLog, other: FoundLog) -> FoundLog {

@@ -56,10 +56,7 @@ impl ReplicaManager {
     /// Ends a follower's replication session, and starts another one.
     pub(crate) async fn follow_anew(&self, partition: &Arc<Partition>) {
         let _one = self.applying.lock().await;
-        let is_hosted = self
-            .partition(partition.id())
-            .is_some_and(|hosted| Arc::ptr_eq(&hosted, partition));
-        if let Some((leader, leader_epoch)) = partition.followed_leader().filter(|_| is_hosted) {
+        if let Some((leader, leader_epoch)) = partition.followed_leader().filter(|_| self.hosts(partition)) {
             self.fetchers.follow(partition, leader, leader_epoch);
         }
     }

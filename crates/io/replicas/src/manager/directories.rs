@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::future::Future;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use types::{ErrorCode, TopicIdPartition};
 use super::ReplicaManager;
 use super::table::{Entries, Replica};
 use crate::healing::DamageReports;
+use crate::partition::Partition;
 
 /// How often a task that waits for disk work checks whether the log directory has gone offline.
 const OFFLINE_CHECK: Duration = Duration::from_millis(250);
@@ -64,7 +66,7 @@ impl ReplicaManager {
         None
     }
 
-    /// Whether appends to all log directories may begin without [`crate::Partition::leader_disk_ready`].
+    /// Whether appends to all log directories may begin without [`Partition::leader_disk_ready`].
     #[must_use]
     pub fn are_disks_ready(&self) -> bool {
         let mut all = self.shared.directories.iter().zip(self.logs.healths());
@@ -74,6 +76,12 @@ impl ReplicaManager {
     /// Ends these replicas, and reports them to the controller.
     pub(super) fn mark_offline(&self, ids: impl IntoIterator<Item = TopicIdPartition>) {
         self.mark_offline_in(self.table.lock(), Vec::from_iter(ids));
+    }
+
+    /// Takes one replica offline until the broker restarts.
+    pub(crate) async fn give_up_replica(&self, partition: &Arc<Partition>) {
+        let _one = self.applying.lock().await;
+        self.mark_offline(self.hosts(partition).then(|| partition.id()));
     }
 
     fn mark_offline_in(&self, mut table: Entries<'_>, ids: Vec<TopicIdPartition>) {

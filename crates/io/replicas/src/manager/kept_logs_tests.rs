@@ -266,7 +266,8 @@ async fn only_a_purge_discards_a_claimed_log() {
 #[tokio::test(start_paused = true)]
 async fn the_deadline_spares_a_log_that_is_set_aside_for_another_reason() {
     let earlier = Broker::serving().await;
-    assert!(earlier.lone.replicas.set_replica_aside(first_of("a"), "why").await);
+    let replica = earlier.lone.replicas.partition(first_of("a")).unwrap();
+    assert!(earlier.lone.replicas.set_replica_aside(&replica, "why").await);
     earlier.apply(&[entry().into()]).await;
     let left_out = Broker::keeping().await;
     left_out

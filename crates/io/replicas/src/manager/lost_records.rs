@@ -39,7 +39,7 @@ impl ReplicaManager {
         let (replicas, partition) = (Arc::clone(self), Arc::clone(partition));
         tokio::spawn(async move {
             if replicas.must_start_anew(&partition, from) {
-                replicas.set_replica_aside(partition.id(), &reason).await;
+                replicas.set_replica_aside(&partition, &reason).await;
                 return partition.end_keeping(None);
             }
             let (job, copied, directory) = (Arc::clone(&replicas), Arc::clone(&partition), partition.directory());

@@ -205,11 +205,9 @@ impl ReplicaManager {
     }
 
     fn still_moves(&self, moving: &Move) -> bool {
-        let hosted = self.partition(moving.partition.id());
-        let is_here = hosted.is_some_and(|hosted| Arc::ptr_eq(&hosted, &moving.partition));
         let health = self.logs.health(moving.to);
         let is_welcome = !health.is_offline() && !health.is_full();
-        is_here && is_welcome && !moving.is_cancelled(self)
+        self.hosts(&moving.partition) && is_welcome && !moving.is_cancelled(self)
     }
 
     /// Waits for disk work that uses two data directories; `None` if either directory goes offline first.

@@ -215,7 +215,8 @@ impl ReplicaManager {
         let prepare = move |replicas: &Self| {
             for log in &mut logs {
                 log.ending.take().inspect(|partition| partition.end_flushes());
-                if replicas.is_spare(directory, log) || bugs::is_planted(bugs::Bug::DeleteUnknownLogs) {
+                let is_gone = log.note.is_some() && replicas.logs.has_vanished(directory, log.id, &log.name);
+                if is_gone || replicas.is_spare(directory, log) || bugs::is_planted(bugs::Bug::DeleteUnknownLogs) {
                     log.note = None;
                 }
             }

@@ -165,6 +165,12 @@ impl ReplicaManager {
         self.table.hosted().get(&id).cloned()
     }
 
+    /// Whether this replica still serves, and hasn't been replaced.
+    pub(crate) fn hosts(&self, partition: &Arc<Partition>) -> bool {
+        let hosted = self.partition(partition.id());
+        hosted.is_some_and(|hosted| Arc::ptr_eq(&hosted, partition))
+    }
+
     /// This broker's replica of a partition, by the topic's name.
     ///
     /// # Errors

@@ -7,7 +7,6 @@ use std::sync::atomic::Ordering;
 use metadata::proto::{Finding, FindingKind};
 use metadata::{LogFate, StoredLog};
 use storage::{CheckpointedOffsets, SetAsideLog, SetAsideNote};
-use types::TopicIdPartition;
 
 use super::ReplicaManager;
 use super::removal::name_of;
@@ -18,13 +17,13 @@ impl ReplicaManager {
     /// operator. Returns false if the broker has no such replica, or the disk has failed or stalled.
     ///
     /// The caller ensures that the empty replica can't be elected: it must be outside the ISR and the ELR.
-    pub async fn set_replica_aside(self: &Arc<Self>, id: TopicIdPartition, reason: &str) -> bool {
-        let _one = self.applying.lock().await;
+    pub async fn set_replica_aside(self: &Arc<Self>, partition: &Arc<Partition>, reason: &str) -> bool {
+        let (id, _one) = (partition.id(), self.applying.lock().await);
         let (note, fate) = (
             |it: &Partition| Some(note_of(it, reason)),
             |_: StoredLog<'_>| LogFate::SetAside("its replica starts anew"),
         );
-        let Some((directory, log)) = self.partition(id).and_then(|_| self.retire(id, note, fate)) else {
+        let Some((directory, log)) = self.hosts(partition).then(|| self.retire(id, note, fate)).flatten() else {
             return false;
         };
         self.submit_removal(directory, vec![log]);

@@ -9,7 +9,7 @@ use storage::testing::MemoryFileSystem;
 use storage::{FileSystem, LogConfig, OpenMode};
 use tokio::task::yield_now;
 use tokio::time::timeout;
-use types::{BrokerId, Offset, PartitionIndex, TimestampMs, TopicId, TopicName, Uuid};
+use types::{BrokerId, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, TopicName, Uuid};
 
 use super::*;
 use crate::BlockingPool;
@@ -46,7 +46,8 @@ fn log_end(lone: &LoneReplicas) -> Offset {
 async fn a_log_that_is_set_aside_is_reported_until_its_directory_is_gone() {
     let disk = with_log(topic_id_of("a"));
     let lone = start(&["a"], &disk).await;
-    assert!(lone.replicas.set_replica_aside(first_of(topic_id_of("a")), "why").await);
+    let replica = lone.replicas.partition(first_of(topic_id_of("a"))).unwrap();
+    assert!(lone.replicas.set_replica_aside(&replica, "why").await);
     assert_eq!(log_end(&lone), Offset::ZERO);
     let findings = lone.shared.findings.all();
     assert!(findings[0].path.ends_with("-stray") && findings[0].reason == "why");

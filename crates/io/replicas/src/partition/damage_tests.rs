@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use metadata::PartitionRegistration;
-use metadata::proto::{SkipDamageRequest, SkipDamageResponse};
+use metadata::proto::{BrokerIds, PartitionChange, SkipDamageRequest, SkipDamageResponse};
 use partition::Acks;
 use records::{Batch, BatchBuilder, NewRecord};
 use storage::testing::MemoryFileSystem;
@@ -94,6 +94,42 @@ async fn records_that_a_coordinator_waits_for_are_skipped_only_under_its_success
 
         copy.lead_a_silent_follower(8);
         assert_eq!(copy.skip().await.skipped.len(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_whose_directory_is_deleted_starts_anew_once_another_one_can_lead() {
+    for has_peer in [true, false] {
+        let LastCopy { disk, lone, partition } = LastCopy::of("a").await;
+        let (replicas, id) = (&lone.replicas, partition.id());
+        let set_isr = async |isr: &[i32], epoch: i32| {
+            let change = PartitionChange {
+                topic_id: metadata::record::uuid_bytes(id.topic_id.0),
+                replicas: Some(BrokerIds { ids: vec![1, 2] }),
+                isr: Some(BrokerIds { ids: isr.to_vec() }),
+                leader: Some(isr[0]),
+                leader_epoch: epoch,
+                partition_epoch: epoch,
+                ..Default::default()
+            };
+            let offset = lone.shared.image.load().offset();
+            lone.publisher.publish(offset, &[change.into()]).await.unwrap();
+        };
+        set_isr(if has_peer { &[1, 2] } else { &[1] }, 1).await;
+        disk.remove_dir_all(Path::new("/one/a-0")).unwrap();
+        // The first sync of a log writes its leader epochs.
+        assert!(partition.flush_with(storage::Log::flush_task).is_err());
+        tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+        assert!(!partition.health().is_offline());
+        if !has_peer {
+            assert_eq!(replicas.offline_to_report(), [id.into()]);
+            continue;
+        }
+        assert!(replicas.hosts(&partition) && lone.shared.damage.steps_back(id));
+        set_isr(&[2], 2).await;
+        tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+        assert_eq!(replicas.partition(id).unwrap().status().log_end_offset, Offset::ZERO);
+        assert!(disk.exists(Path::new("/one/a-0")).unwrap() && !lone.shared.damage.steps_back(id));
     }
 }
 

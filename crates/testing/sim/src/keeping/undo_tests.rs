@@ -18,7 +18,7 @@ use crate::faults::Fault;
 use crate::hosts::End;
 use crate::invariants::Violation;
 use crate::procedures::{PlannedUndelete, plan_undelete};
-use crate::run::run_with;
+use crate::run::{SETTLE_MS, run_with};
 use crate::world::{Scenario, World};
 
 /// Creates the topic with records and an offset.
@@ -187,9 +187,14 @@ fn a_disk_that_is_lost_before_the_first_election_does_not_lead() {
         let id = delete_with_one_in_sync(world)?;
         let applying = plan(world, id)?.apply(Accepted::default());
         world.start_client(async move { drop(applying.await) });
-        world.wait("the topic doesn't return", |world| {
-            world.first_partition(SCRATCH).is_ok()
-        })?;
+        // The first election follows within milliseconds, and the disk must go before it is even proposed.
+        for _ in 0..SETTLE_MS {
+            if world.first_partition(SCRATCH).is_ok() {
+                break;
+            }
+            world.run_for(1)?;
+            world.look()?;
+        }
         let (new, image) = (world.first_partition(SCRATCH)?, world.invariants.newest().unwrap());
         assert_eq!(image.partition(new).unwrap().leader, None);
         world.end(1, End::Wipe, 20);
