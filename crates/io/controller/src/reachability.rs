@@ -18,16 +18,15 @@ use metadata::{AdvertisedAddress, BrokerRegistration, addresses_to_try};
 use parking_lot::Mutex;
 use rpc::{DialOutcome, PeerAddress};
 use tokio::time::sleep;
-use types::{BrokerEpoch, BrokerId};
+use types::{Backoff, BrokerEpoch, BrokerId};
 
 use crate::service::Controller;
 
 /// Timeout for connecting to a broker's address. If the network drops the packets, unfencing the broker is delayed by
 /// this time.
 const TRY_TIMEOUT: Duration = Duration::from_millis(200);
-/// Pause between two attempts to connect to a broker's address that refuses connections. It doubles up to `RETRY_MAX`.
-const RETRY: Duration = Duration::from_secs(1);
-const RETRY_MAX: Duration = Duration::from_secs(30);
+/// Pause between two attempts to connect to a broker's address that refuses connections.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
 /// The advertised addresses that refuse connections, by broker.
 #[derive(Debug, Default)]
@@ -127,7 +126,7 @@ impl Controller {
         }
         drop(image);
         let mut refused_before = BTreeSet::new();
-        let mut pause = RETRY;
+        let mut backoff = BACKOFF;
         loop {
             let image = Arc::clone(&images.borrow_and_update().image);
             let Some(broker) = image.broker(id).filter(|broker| broker.epoch == epoch) else {
@@ -164,8 +163,7 @@ impl Controller {
                 break;
             }
             refused_before = refused;
-            sleep(pause).await;
-            pause = (pause * 2).min(RETRY_MAX);
+            sleep(backoff.next_pause()).await;
         }
         std::future::pending::<()>().await;
     }

@@ -14,7 +14,7 @@ use rpc::proto::{BrokerToController, ControllerToBroker, PeerHeader, SessionAcce
 use rpc::{DialOutcome, Link, LinkReceiver, PeerAddress, PeerRefusal};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
-use types::{BrokerEpoch, BrokerId, ErrorCode, MetadataOffset};
+use types::{Backoff, BrokerEpoch, BrokerId, ErrorCode, MetadataOffset};
 
 use crate::feed::Feed;
 use crate::heartbeat::Heartbeats;
@@ -51,7 +51,7 @@ impl Controller {
         let session = self.sessions.of(broker, epoch);
         let since = session.map_or_else(|| self.sessions.last_sign(broker), |session| session.last_seen);
         let deadline = || self.session_ends(broker, since).max(self.grace_ends().unwrap_or(since));
-        let mut pause = REDIAL;
+        let mut backoff = Backoff::new(REDIAL, REDIAL_MAX);
         while self.active_term() == Some(term) && self.is_silent(broker, epoch) {
             let may_dial = self.sessions.early_path_open(broker, epoch) && Instant::now() < deadline();
             if may_dial && timeout_at(deadline(), self.port_refuses(broker)).await == Ok(true) {
@@ -74,8 +74,7 @@ impl Controller {
                 }
                 return;
             }
-            sleep_until(deadline.min(now + pause)).await;
-            pause = (pause * 2).min(REDIAL_MAX);
+            sleep_until(deadline.min(now + backoff.next_pause())).await;
         }
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use config::security::JwksConfig;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout_at};
+use types::Backoff;
 
 use crate::OAuthError;
 use crate::http::Patience;
@@ -41,10 +42,9 @@ impl Keys {
         let mut result = read(&location).await;
         // A failed read is retried, because the identity provider may be starting at the same time.
         let begin = Instant::now();
-        let mut backoff = Duration::from_millis(100);
+        let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
         while result.as_ref().is_err_and(|error| !error.is_refusal()) && begin.elapsed() < patience.at_start {
-            sleep(backoff).await;
-            backoff = (backoff * 2).min(Duration::from_secs(1));
+            sleep(backoff.next_pause()).await;
             result = read(&location).await;
         }
         let keys = result?;

@@ -13,13 +13,14 @@ use bucket::BucketError;
 use metadata::control::bucket_feature;
 use metadata::levels::Level;
 use tokio::time::{Instant, sleep};
+use types::Backoff;
 
 use super::Tier;
 use super::point::{Failure, Peer};
 
 const SUBJECT: &str = "the cluster's folder";
 /// The first and the longest pause between two looks at the bucket.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
 
 impl Tier {
     /// Fails until this broker has seen its cluster's folder.
@@ -80,17 +81,17 @@ pub(super) async fn run(tier: Arc<Tier>) {
     let mut changes = tier.publisher.subscribe();
     // The publisher owns the sender, so this can't fail.
     let _ = changes.wait_for(|_| tier.image().bucket().is_some()).await;
-    let mut pause = PAUSES.0;
+    let mut backoff = BACKOFF;
     while let Err(failure) = find_or_found(&tier).await {
+        let pause = backoff.next_pause();
         // In a new cluster, the broker in charge needs a moment.
-        if pause == PAUSES.1 {
+        if pause == backoff.longest() {
             if tier.warnings.is_due(SUBJECT, Instant::now()) {
                 tracing::warn!(reason = %failure, "this broker uploads nothing to the bucket, retrying");
             }
             tier.report(SUBJECT, Some(format!("it uploads nothing: {failure}")));
         }
         sleep(pause).await;
-        pause = PAUSES.1.min(pause * 2);
     }
     tier.report(SUBJECT, None);
 }

@@ -1,8 +1,9 @@
-//! Ids, offsets, epochs, error codes and the checksum that every crate uses.
+//! Ids, offsets, epochs, error codes, the checksum and the backoff that every crate uses.
 //!
 //! Each kind of number has a type of its own, so passing an offset in place of an epoch doesn't compile. The inner
 //! values are public because the types enforce no invariants.
 
+mod backoff;
 mod check;
 mod checksum;
 mod clock;
@@ -13,6 +14,7 @@ pub mod shell;
 mod topic;
 mod transaction;
 
+pub use backoff::Backoff;
 pub use check::{Answer, Check, Unchecked};
 pub use checksum::{crc32c, crc32c_append};
 pub use clock::{Clock, WallTime};

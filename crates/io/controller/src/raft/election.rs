@@ -19,6 +19,7 @@ use std::time::Duration;
 use openraft::raft::TransferLeaderRequest;
 use rpc::DialOutcome;
 use tokio::time::Instant;
+use types::Backoff;
 
 use super::codec::{log_id_to, vote_to};
 use super::node::Node;
@@ -111,7 +112,7 @@ impl Node {
         if self.wire.peers.has_left(leader, &address) {
             return None;
         }
-        let (until, mut pause) = (Instant::now() + REDIAL_FOR, REDIAL);
+        let (until, mut backoff) = (Instant::now() + REDIAL_FOR, Backoff::new(REDIAL, REDIAL_FOR));
         loop {
             let gone = match self.wire.transport.dial(&address).await {
                 DialOutcome::Refused => Some("its port refuses connections"),
@@ -123,11 +124,11 @@ impl Node {
             if self.metrics().vote != vote {
                 return None;
             }
+            let pause = backoff.next_pause();
             if gone.is_some() || Instant::now() + pause > until {
                 return gone;
             }
             tokio::time::sleep(pause).await;
-            pause *= 2;
         }
     }
 

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
-use types::ErrorCode;
+use types::{Backoff, ErrorCode};
 
 use super::{LeaderCalls, PeerCall};
 
 /// The first and the longest pause between two attempts. New metadata ends a pause early. The pauses are short because
 /// nothing signals that a new coordinator has loaded its log.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(50));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(2), Duration::from_millis(50));
 
 /// Repeats `attempt` until it returns `Some`.
 ///
@@ -24,13 +24,12 @@ where
     Attempt: Future<Output = Option<Result<T, ErrorCode>>>,
 {
     let attempts = async {
-        let (mut pause, mut images) = (PAUSES.0, calls.image_changes());
+        let (mut backoff, mut images) = (BACKOFF, calls.image_changes());
         loop {
             if let Some(result) = attempt().await {
                 return result;
             }
-            let _ = timeout(pause, images.changed()).await;
-            pause = (pause * 2).min(PAUSES.1);
+            let _ = timeout(backoff.next_pause(), images.changed()).await;
         }
     };
     let result = timeout(limit, attempts).await;

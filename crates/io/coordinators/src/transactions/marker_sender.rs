@@ -10,14 +10,14 @@ use replicas::TRANSACTIONS_TOPIC;
 use rpc::proto::WriteMarker;
 use rpc::proto::transaction_call::Call;
 use tokio::time::timeout;
-use types::{ErrorCode, PartitionIndex, TopicPartition};
+use types::{Backoff, ErrorCode, PartitionIndex, TopicPartition};
 
 use super::TransactionCalls;
 use super::outcomes::StoredFor;
 
 /// The first and the longest pause between attempts to send a marker. The pause doubles, and new metadata ends it
 /// early.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(500));
 /// A warning is logged when this retry of a marker has failed. That is after about ten seconds.
 const WARN_AT_RETRY: u32 = 24;
 
@@ -39,7 +39,7 @@ impl TransactionCalls {
     async fn deliver(&self, shard: PartitionIndex, job: &Arc<MarkerJob>, to: &TopicPartition, stored: &StoredFor) {
         let pending = &self.metrics.pending_markers;
         pending.inc();
-        let (mut pause, mut images) = (PAUSES.0, self.leaders.image_changes());
+        let (mut backoff, mut images) = (BACKOFF, self.leaders.image_changes());
         let mut is_written = false;
         for retries in 0.. {
             let coordinator = self.leaders.leadership(TRANSACTIONS_TOPIC, shard);
@@ -61,8 +61,7 @@ impl TransactionCalls {
                 tracing::warn!(transactional_id, topic = %to.topic, partition = %to.partition, %error,
                     "failed to write a transaction marker, retrying");
             }
-            let _ = timeout(pause, images.changed()).await;
-            pause = (pause * 2).min(PAUSES.1);
+            let _ = timeout(backoff.next_pause(), images.changed()).await;
         }
         pending.dec();
     }

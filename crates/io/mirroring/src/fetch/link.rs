@@ -15,7 +15,7 @@ use replicas::Prefetch;
 use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+use types::{Backoff, ErrorCode, LeaderEpoch, Offset, TimestampMs};
 use wire::messages::FetchResponse;
 use wire::messages::fetch_response::PartitionData;
 
@@ -34,7 +34,7 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(15);
 /// The bytes of a link's first request. Each full response doubles them, up to the assignment's.
 const FIRST_BYTES: usize = 512 << 10;
 /// The first and the longest pause after a failed connection.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 /// A session is replaced after this time. The source then reports every partition, so no wrong offset lasts.
 const SESSION_AGE: Duration = Duration::from_secs(10);
 /// A connection to a broker that lacks a partition is replaced at this age. The name may have led to another broker.
@@ -101,10 +101,10 @@ impl Link {
     }
 
     pub(super) async fn run(mut self) {
-        let (mut client, mut pause) = (None, PAUSES.0);
+        let (mut client, mut backoff) = (None, BACKOFF);
         loop {
             let Err(refusal) = self.round(&mut client).await else {
-                pause = PAUSES.0;
+                backoff.reset();
                 continue;
             };
             (client, self.max_bytes) = (None, (self.max_bytes / 4).max(FIRST_BYTES));
@@ -112,8 +112,7 @@ impl Link {
             for Member { led, .. } in &self.assigned.members {
                 led.on_problem(&self.mirror, Problem::Unreachable(refusal.message.clone()), self.now());
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSES.1);
+            sleep(backoff.next_pause()).await;
         }
     }
 

@@ -9,7 +9,7 @@ use mirror::{Problem, SourceMetadata};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use types::TopicName;
+use types::{Backoff, TopicName};
 
 use super::led::Led;
 use super::link::{Assignment, Link, Member};
@@ -18,7 +18,7 @@ use crate::running::{Running, UNUSABLE_PAUSE};
 use crate::source::Source;
 
 /// The first and the longest pause between two Metadata requests. It doubles for as long as the doubts last.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_secs(1));
 /// The responses of all links together. A source at 80 ms needs 8 MB in flight for 100 MB/s.
 const IN_FLIGHT_BYTES: usize = 12 << 20;
 /// For this long after a topic's start, the source's brokers needn't all know it.
@@ -69,7 +69,7 @@ async fn keep_links(mirrors: &Arc<Mirrors>, mirror: &Arc<Running>, mut known: wa
 
 /// Asks for all running topics, also those that other brokers lead. So a new leader knows its source at once.
 async fn refresh(mirrors: &Mirrors, mirror: &Running, answers: watch::Sender<Known>) {
-    let mut pause = PAUSES.0;
+    let mut backoff = BACKOFF;
     loop {
         let (topics, mut interval) = (running_topics(mirrors, mirror), UNUSABLE_PAUSE);
         let asked = async {
@@ -87,14 +87,12 @@ async fn refresh(mirrors: &Mirrors, mirror: &Running, answers: watch::Sender<Kno
             "routes",
             asked.await.inspect_err(|_| mirror.fetching.doubts.notify_one()),
         );
-        sleep(pause).await;
+        sleep(backoff.next_pause()).await;
         let waits_since = Instant::now();
         let has_doubts = timeout(interval, mirror.fetching.doubts.notified()).await.is_ok();
-        pause = if has_doubts && waits_since.elapsed() < PAUSES.1 {
-            (pause * 2).min(PAUSES.1)
-        } else {
-            PAUSES.0
-        };
+        if !has_doubts || waits_since.elapsed() >= backoff.longest() {
+            backoff.reset();
+        }
     }
 }
 

@@ -18,7 +18,7 @@ use rpc::proto::share_call::Call;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
-use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition, TopicName};
+use types::{Backoff, ErrorCode, Offset, PartitionIndex, TopicIdPartition, TopicName};
 
 use super::letter::{LETTER_BYTES_MAX, LetterForm, Letters};
 use super::{LetterMetrics, append_letters};
@@ -29,7 +29,7 @@ const BATCHES_MAX: usize = 16;
 /// Size of one read of the source partition. Its first batch may be larger.
 const READ_BYTES: usize = 256 << 10;
 /// The first and the longest pause between two attempts. New metadata ends a pause early.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(2));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_secs(2));
 /// Failures are logged once letters have waited this long. A move of a leader takes less.
 const WARN_AFTER: Duration = Duration::from_secs(5);
 
@@ -141,11 +141,11 @@ impl DeadLetters {
     pub(crate) async fn write(&self, mut dead: DeadRecords) {
         let mut waiting = Waiting(&self.metrics.letters_waiting, 0);
         let mut images = self.calls.image_changes();
-        let (mut pause, mut since) = (PAUSES.0, Instant::now());
+        let (mut backoff, mut since) = (BACKOFF, Instant::now());
         while dead.count() > 0 {
             waiting.set(dead.count());
             match self.write_batch(&dead).await {
-                Ok(next) => (dead.first_offset, pause, since) = (next, PAUSES.0, Instant::now()),
+                Ok(next) => (dead.first_offset, backoff, since) = (next, BACKOFF, Instant::now()),
                 Err(reason @ Failure::SwitchedOff) => {
                     self.metrics.letters_dropped.inc_by(dead.count().unsigned_abs());
                     self.warn(&dead, &reason.to_string(), "archiving records without dead letters");
@@ -155,8 +155,7 @@ impl DeadLetters {
                     if since.elapsed() >= WARN_AFTER {
                         self.warn(&dead, &failure.to_string(), "failed to write dead letters, retrying");
                     }
-                    let _ = timeout(pause, images.changed()).await;
-                    pause = (pause * 2).min(PAUSES.1);
+                    let _ = timeout(backoff.next_pause(), images.changed()).await;
                 }
             }
         }

@@ -20,7 +20,7 @@ use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, SessionHello
 use rpc::{Link, LinkReceiver, Network, PeerAddress, PeerIdentity, name_lag};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
-use types::{BrokerEpoch, ClusterId, ErrorCode, MetadataOffset};
+use types::{Backoff, BrokerEpoch, ClusterId, ErrorCode, MetadataOffset};
 
 use super::ControllerClient;
 use super::applier::Applier;
@@ -126,7 +126,7 @@ impl BrokerSession {
 
     /// Keeps a session open until the controller rejects this process.
     pub async fn run(mut self) {
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = Backoff::new(RETRY_PAUSE, RETRY_PAUSE_MAX);
         loop {
             let candidates = self.controllers.candidates();
             let mut strangers = Vec::new();
@@ -143,8 +143,8 @@ impl BrokerSession {
                             return self.reject(code, message);
                         }
                     }
-                    Ended::Retry if began.elapsed() > RETRY_PAUSE_MAX => pause = RETRY_PAUSE,
-                    Ended::Opening => pause = RETRY_PAUSE,
+                    Ended::Retry if began.elapsed() > RETRY_PAUSE_MAX => backoff.reset(),
+                    Ended::Opening => backoff.reset(),
                     Ended::Retry => {}
                 }
             }
@@ -161,8 +161,7 @@ impl BrokerSession {
                     "no active controller found, trying again"
                 );
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(RETRY_PAUSE_MAX);
+            sleep(backoff.next_pause()).await;
         }
     }
 

@@ -12,6 +12,7 @@ use metadata::proto::{MakePointRequest, MakePointResponse};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use types::Backoff;
 
 use super::calls::Peer;
 use super::failure::Failure;
@@ -19,7 +20,7 @@ use super::worker::Points;
 use crate::Tier;
 
 /// The first and the longest pause between two attempts.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 
 /// A request, with the way back.
 #[derive(Debug)]
@@ -87,7 +88,7 @@ pub(super) async fn make(
     request: MakePointRequest,
     attempts: usize,
 ) -> MakePointResponse {
-    let (mut last, mut pause) = (failed(&Failure::TimedOut), PAUSES.0);
+    let (mut last, mut backoff) = (failed(&Failure::TimedOut), BACKOFF);
     let asking = async {
         for left in (0..attempts).rev() {
             let made = ask_maker(tier, step(request)).await;
@@ -105,8 +106,7 @@ pub(super) async fn make(
             if last.failure.is_empty() || (is_held && is_written) || is_refused || left == 0 {
                 return;
             }
-            sleep(pause).await;
-            pause = PAUSES.1.min(pause * 2);
+            sleep(backoff.next_pause()).await;
         }
     };
     let _ = timeout(Duration::from_millis(request.timeout_ms.into()), asking).await;

@@ -12,14 +12,14 @@ use metadata::proto::{Finding, FindingKind};
 use parking_lot::Mutex;
 use replicas::Partition;
 use tokio::time::sleep;
-use types::{Offset, TopicIdPartition};
+use types::{Backoff, Offset, TopicIdPartition};
 
 use super::downloads::{Downloads, Host, Source};
 use super::remote::source_of;
 use crate::Tier;
 
 /// The first and the longest pause before a failed download is tried again, to see whether its finding still holds.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
 
 #[derive(Debug, Clone)]
 pub(super) struct BrokerHost {
@@ -110,10 +110,9 @@ impl BrokerHost {
         offsets: Range<Offset>,
         is_lost: bool,
     ) {
-        let mut pause = PAUSES.0;
+        let mut backoff = BACKOFF;
         loop {
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSES.1);
+            sleep(backoff.next_pause()).await;
             match self.try_again(downloads, id, &offsets).await {
                 Err(error) if is_lost || !error.is_loss() => {}
                 _ => return,

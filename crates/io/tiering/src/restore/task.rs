@@ -9,6 +9,7 @@ use ::tier::proto::Point;
 use futures::FutureExt;
 use replicas::{FaultSink, Partition};
 use tokio::time::timeout;
+use types::Backoff;
 
 use super::replica::{RestoredReplica, Urgency};
 use super::{room, wave};
@@ -22,7 +23,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Ends when no partition of the cluster waits for its records.
 pub(crate) async fn run(tier: Arc<Tier>, has_authorizer: bool, faults: FaultSink) {
-    let (mut changes, mut pause) = (tier.publisher.subscribe(), PAUSE);
+    let (mut changes, mut backoff) = (tier.publisher.subscribe(), Backoff::new(PAUSE, PAUSE_MAX));
     // The publisher owns the sender, so waiting can't fail.
     let _ = changes.wait_for(|_| tier.image().cluster_id().is_some()).await;
     loop {
@@ -46,8 +47,7 @@ pub(crate) async fn run(tier: Arc<Tier>, has_authorizer: bool, faults: FaultSink
             continue;
         }
         attempt(&tier, &restore.point, waiting).await;
-        let _ = timeout(pause, tier.skips.agreed.notified()).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        let _ = timeout(backoff.next_pause(), tier.skips.agreed.notified()).await;
     }
 }
 

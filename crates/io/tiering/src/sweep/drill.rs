@@ -17,7 +17,7 @@ use bucket::BucketError;
 use bucket::catalogue::{self, NeededObject, PointCheck};
 use config::DrillBudget;
 use tokio::time::{Instant, sleep, timeout};
-use types::TimestampMs;
+use types::{Backoff, TimestampMs};
 
 use super::drill_progress::DrillProgress;
 use super::lost::{Lost, replace_lost, show_lost};
@@ -31,8 +31,7 @@ const POLL: Duration = Duration::from_secs(1);
 /// A broker that has just taken charge has more urgent work.
 const FIRST_WAIT: Duration = Duration::from_secs(60);
 /// The time until the next turn after a problem. It doubles, because each turn reads all manifests.
-const RETRY: Duration = Duration::from_secs(5);
-const RETRY_MAX: Duration = Duration::from_secs(3_600);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(3_600));
 /// A turn ends after this time, even if its point is kept much longer.
 const TURN_MAX: Duration = Duration::from_secs(12 * 3_600);
 /// The ledger is stored at the end of an object, once a change has waited for this time or for the budget's interval.
@@ -95,10 +94,9 @@ impl<'a> Drill<'a> {
 
     async fn pass(&mut self, began: Instant) {
         let (tier, interval) = (self.tier, self.budget.interval);
-        let mut retry = RETRY;
+        let mut backoff = BACKOFF;
         loop {
-            let wait = retry.min(interval);
-            retry = RETRY_MAX.min(retry * 2);
+            let wait = backoff.next_pause().min(interval);
             let turn = self.turn(wait).await;
             let failure = turn.as_ref().err();
             tier.report(
@@ -114,7 +112,7 @@ impl<'a> Drill<'a> {
                 // An object that is gone for good must not keep the others from being read again.
                 Ok(Turn::NotWhole) if began.elapsed() >= interval => return,
                 Ok(Turn::NotWhole) => sleep(wait).await,
-                Ok(Turn::Unfinished { has_losses: false }) => retry = RETRY,
+                Ok(Turn::Unfinished { has_losses: false }) => backoff.reset(),
                 Ok(Turn::Unfinished { has_losses: true }) => {}
                 Err(error) => {
                     tracing::warn!(%error, "backup verification has failed to read the restore point, retrying");

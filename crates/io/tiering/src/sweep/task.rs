@@ -10,6 +10,7 @@ use ::tier::sweep::{Listing, Needs, sweep_interval};
 use bucket::BucketError;
 use futures::TryStreamExt;
 use tokio::time::sleep;
+use types::Backoff;
 
 use super::lost::{replace_lost, show_lost};
 use super::walk::Walk;
@@ -38,13 +39,16 @@ pub(crate) async fn run(tier: Arc<Tier>) {
 async fn sweep_while_in_charge(tier: &Arc<Tier>) {
     let interval = sweep_interval(tier.config.keep);
     let (mut needs, mut last) = (Needs::default(), tier.now());
-    let (mut wait, mut retry) = (interval / EARLY, interval / EARLY);
+    let (mut wait, mut backoff) = (interval / EARLY, Backoff::new(interval / EARLY, interval));
     while tier.is_in_charge() {
         if tier.elapsed(last) >= wait {
             let swept = sweep(tier, &mut needs).await;
-            (wait, retry) = match swept {
-                Ok(0) => (interval, interval / EARLY),
-                Ok(_) | Err(_) => (retry, interval.min(retry * 2)),
+            wait = match swept {
+                Ok(0) => {
+                    backoff.reset();
+                    interval
+                }
+                Ok(_) | Err(_) => backoff.next_pause(),
             };
             if let Err(failure) = &swept {
                 tracing::warn!(reason = %failure, "failed to sweep the bucket, retrying");

@@ -14,7 +14,7 @@ use rpc::proto::follower_to_leader::Message as ToLeader;
 use rpc::proto::leader_to_follower::Message as FromLeader;
 use rpc::proto::{Ack, AckBatch, FollowPartition, FollowerToLeader, Lane, LeaderToFollower, Probe};
 use tokio::time::{Instant, sleep_until};
-use types::{FollowId, TopicIdPartition};
+use types::{Backoff, FollowId, TopicIdPartition};
 
 use self::truncations::Truncations;
 use super::arrivals::Arrivals;
@@ -96,7 +96,7 @@ impl LaneTask {
 
     /// Runs until the command channel closes.
     pub(super) async fn run(mut self, mut commands: Commands) {
-        let mut pause = REOPEN_PAUSE;
+        let mut backoff = Backoff::new(REOPEN_PAUSE, REOPEN_PAUSE_MAX);
         loop {
             if self.followed.is_empty() {
                 self.followed.shrink_to_fit();
@@ -120,7 +120,7 @@ impl LaneTask {
                     }
                     // The pause keeps growing if each new stream breaks at once.
                     if self.followed.is_empty() || opened.elapsed() >= REOPEN_PAUSE_MAX {
-                        pause = REOPEN_PAUSE;
+                        backoff.reset();
                     }
                     self.fetcher.shared.peers.on_closed(self.route.leader);
                     if !goes_on {
@@ -135,8 +135,7 @@ impl LaneTask {
             }
             self.retries.clear();
             self.truncations = Truncations::default();
-            let until = Instant::now() + pause;
-            pause = (pause * 2).min(REOPEN_PAUSE_MAX);
+            let until = Instant::now() + backoff.next_pause();
             loop {
                 tokio::select! {
                     () = sleep_until(until) => break,

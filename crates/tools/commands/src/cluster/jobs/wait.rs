@@ -12,14 +12,14 @@ use anyhow::{Result, bail};
 use terminal::duration::deadline_in;
 use terminal::output::note;
 use terminal::progress::Progress;
+use types::Backoff;
 
 use super::run::replicas;
 use super::text;
 use crate::cluster::safe_to_stop;
 
 /// The pause between two polls doubles from the first to the longest, so that a short job ends quickly.
-const PAUSE_FIRST: Duration = Duration::from_millis(125);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(125), Duration::from_secs(1));
 /// New causes of a wait are shown at most this often, because they come and go under load.
 const ON_CHANGE: Duration = Duration::from_secs(5);
 
@@ -43,7 +43,7 @@ pub(super) async fn wait_for(
     let deadline = within.and_then(deadline_in);
     let mut display = Display::begin(status);
     let connection = client.connection().clone();
-    let mut pause = PAUSE_FIRST;
+    let mut backoff = BACKOFF;
     note("The controller has the job. Ctrl-C stops only the waiting.");
     loop {
         let state = match client
@@ -72,8 +72,7 @@ pub(super) async fn wait_for(
         if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
             return Ok(false);
         }
-        tokio::time::sleep(pause).await;
-        pause = PAUSE_MAX.min(pause * 2);
+        tokio::time::sleep(backoff.next_pause()).await;
     }
 }
 
