@@ -2,18 +2,17 @@
 //!
 //! - GATE-1: the page cache absorbs a burst up to the directory's limit. Beyond it, appends are admitted as fast as the
 //!   disk writes. Linux would otherwise block the writing threads, whichever log they serve.
-//! - GATE-2: the appenders that wait share the disk evenly, by bytes. An append's place in the queue is the number of
-//!   bytes that each appender has got so far, plus its own size (fair queueing). So a small producer doesn't wait behind a
+//! - GATE-2: the appenders that wait share the disk evenly, by bytes. So a small producer doesn't wait behind a
 //!   backfill, and a large batch still reaches the front.
 //! - GATE-3: only a few threads at a time write to a directory, or wait for a log's writer lock.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use config::ServerConfig;
 use parking_lot::Mutex;
+use quota::FairQueue;
 use storage::DirectoryHealth;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
@@ -42,7 +41,7 @@ pub(crate) enum Appender {
 #[derive(Debug, Default)]
 pub(crate) struct WriteGate {
     pub(crate) limit_bytes: u64,
-    queue: Mutex<Queue>,
+    queue: Mutex<FairQueue<Waiting>>,
     /// Whether appends wait in `queue`.
     has_queue: AtomicBool,
     has_queued: AtomicBool,
@@ -53,20 +52,6 @@ pub(crate) struct WriteGate {
     /// The threads that have waited long for a log's writer lock.
     pub(crate) long_waits: AtomicUsize,
     pub(crate) prefetches: RunningPrefetches,
-}
-
-#[derive(Debug, Default)]
-struct Queue {
-    waiting: BTreeMap<Place, Waiting>,
-    /// The `bytes` of the last admitted place.
-    served_bytes: u64,
-    arrivals: u64,
-}
-
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
-    bytes: u64,
-    arrival: u64,
 }
 
 #[derive(Debug)]
@@ -117,18 +102,11 @@ impl WriteGate {
         let ((admitted, admission), mut queue) = (oneshot::channel(), self.queue.lock());
         let weight = match appender {
             Appender::Client => 1,
-            Appender::Follower => queue.waiting.len().max(1) as u64,
+            Appender::Follower => queue.len().max(1) as u64,
         };
-        queue.arrivals += 1;
-        if queue.arrivals.is_multiple_of(1_024) {
-            // During a stall, clients give up and return.
-            queue.waiting.retain(|_, waiting| !waiting.admitted.is_closed());
-        }
-        let place = Place {
-            bytes: queue.served_bytes + bytes.div_ceil(weight),
-            arrival: queue.arrivals,
-        };
-        queue.waiting.insert(place, Waiting { bytes, admitted });
+        // During a stall, clients give up and return.
+        queue.sweep(|waiting| waiting.admitted.is_closed());
+        queue.push(bytes.div_ceil(weight), Waiting { bytes, admitted });
         self.has_queue.store(true, Ordering::Relaxed);
         self.has_queued.store(true, Ordering::Relaxed);
         self.queued.notify_one();
@@ -140,14 +118,13 @@ impl WriteGate {
     fn admit(&self, mut room_bytes: u64) -> bool {
         let mut queue = self.queue.lock();
         while room_bytes > 0
-            && let Some((place, waiting)) = queue.waiting.pop_first()
+            && let Some(waiting) = queue.pop()
         {
-            queue.served_bytes = place.bytes;
             if waiting.admitted.send(()).is_ok() {
                 room_bytes = room_bytes.saturating_sub(waiting.bytes);
             }
         }
-        let has_queue = !queue.waiting.is_empty();
+        let has_queue = !queue.is_empty();
         self.has_queue.store(has_queue, Ordering::Relaxed);
         has_queue
     }

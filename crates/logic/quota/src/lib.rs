@@ -6,17 +6,20 @@
 //! - [`TokenBucket`] allows a burst, and then throttles until the excess tokens are refilled (KIP-599).
 //! - [`ClientMap`] stores a rate or bucket for each client, and drops idle ones.
 //! - [`UsageTable`] keeps the recent usage of the heaviest clients, with or without a quota.
+//! - [`FairQueue`] orders the clients that wait for the CPU or a disk.
 //!
 //! The caller supplies the current time.
 
 mod applicable;
 mod client_map;
+mod fair_queue;
 mod rate;
 mod token_bucket;
 mod usage_table;
 
 pub use applicable::{Applicable, applicable};
 pub use client_map::ClientMap;
+pub use fair_queue::FairQueue;
 pub use rate::{Rate, Windows};
 pub use token_bucket::TokenBucket;
 pub use usage_table::{UsageRates, UsageTable};

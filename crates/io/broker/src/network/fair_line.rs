@@ -1,34 +1,19 @@
-//! A semaphore whose waiters share the CPU evenly, whatever the size of their requests.
-//!
-//! The line counts the CPU time that each waiter has got so far. A new waiter stands at that time plus the cost of its own
-//! last step (fair queueing). So a small producer passes hundreds of large ones, and each large one still reaches the front.
+//! A semaphore whose waiters share the CPU evenly, whatever the size of their requests. A waiter's cost is the CPU time
+//! of its last step.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
+use quota::FairQueue;
 use tokio::sync::oneshot;
 
 #[derive(Debug)]
 pub(super) struct FairLine {
     /// The free places at the front. It changes only under the lock of `queue`.
     free: AtomicUsize,
-    queue: Mutex<Queue>,
-}
-
-#[derive(Debug, Default)]
-struct Queue {
-    waiting: BTreeMap<Position, oneshot::Sender<Place>>,
-    served_nanos: u64,
-    arrivals: u64,
-}
-
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Position {
-    nanos: u64,
-    arrival: u64,
+    queue: Mutex<FairQueue<oneshot::Sender<Place>>>,
 }
 
 /// A place at the front. When it is dropped, the next waiter gets it.
@@ -55,13 +40,8 @@ impl FairLine {
                 self.free.fetch_sub(1, Relaxed);
                 return Place(Some(Arc::clone(self)));
             }
-            queue.arrivals += 1;
-            let position = Position {
-                nanos: queue.served_nanos + cost_nanos.max(1),
-                arrival: queue.arrivals,
-            };
             let (admit, place) = oneshot::channel();
-            queue.waiting.insert(position, admit);
+            queue.push(cost_nanos.max(1), admit);
             place
         };
         place.await.unwrap_or(Place(None))
@@ -70,12 +50,11 @@ impl FairLine {
     /// The waiter that gets a place which has become free.
     fn next(&self) -> Option<oneshot::Sender<Place>> {
         let mut queue = self.queue.lock();
-        let Some((position, admit)) = queue.waiting.pop_first() else {
+        let admit = queue.pop();
+        if admit.is_none() {
             self.free.fetch_add(1, Relaxed);
-            return None;
-        };
-        queue.served_nanos = position.nanos;
-        Some(admit)
+        }
+        admit
     }
 }
 
