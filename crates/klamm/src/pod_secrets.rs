@@ -43,8 +43,8 @@ impl ProviderSources for PodSources {
         Machine.real_path(path)
     }
 
-    fn text(&self, path: &Path) -> Result<String, String> {
-        Machine.text(path)
+    fn bytes(&self, path: &Path) -> Result<Vec<u8>, String> {
+        Machine.bytes(path)
     }
 
     fn kubernetes_secret(&self, name: &str) -> Result<Entries, String> {

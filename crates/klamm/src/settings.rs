@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use admin::client_properties::Machine;
-use admin::text_files::read_properties_text;
+use admin::text_files::{read_properties_text, read_text};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use config::{
     BucketConfig, ConfigErrors, GatheredProperties, Properties, ServerConfig, Warning, refuse_unknown_keys,
@@ -188,7 +188,7 @@ impl Settings {
 /// Reads the secret file at `path`, without its trailing line break. An error message starts with `variable`, the
 /// environment variable or configuration key for which the file is read.
 pub(crate) fn read_secret(variable: &str, path: &Path) -> Result<String> {
-    let text = read_properties_text(path).with_context(|| variable.to_owned())?;
+    let text = read_text(path).with_context(|| variable.to_owned())?;
     Ok(text.trim_end_matches(['\n', '\r']).to_owned())
 }
 

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use config::{ProviderSources, decode_properties};
+use config::ProviderSources;
 
 /// The size limit for a file with secrets. A client names the file, so it may be anything.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -25,9 +25,8 @@ impl ProviderSources for NodeSources {
         path.canonicalize().ok()
     }
 
-    fn text(&self, path: &Path) -> Result<String, String> {
-        let bytes = read(path).map_err(|error| error.to_string())?;
-        decode_properties(&bytes).map_err(|error| error.to_string())
+    fn bytes(&self, path: &Path) -> Result<Vec<u8>, String> {
+        read(path).map_err(|error| error.to_string())
     }
 }
 

@@ -112,10 +112,7 @@ impl Retriever {
 }
 
 async fn from_file(path: &Path) -> Result<Secret, OAuthError> {
-    match String::from_utf8_lossy(&read_file(path).await?)
-        .trim_start_matches('\u{feff}')
-        .trim()
-    {
+    match config::decode_lossy(&read_file(path).await?).trim() {
         "" => Err(OAuthError::unavailable("the file is empty")),
         token => Ok(Secret::new(token)),
     }

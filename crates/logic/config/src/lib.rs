@@ -65,11 +65,11 @@ pub use server::{
     StreamsGroupSettings, TopicCreationConfig, TransactionConfig, refuse_unknown_keys,
 };
 pub use share_offset_reset::ShareOffsetReset;
-pub use sources::encoding::{EncodingError, decode_properties, decode_text, is_first_line_of_utf16, without_utf8_mark};
 pub use sources::environment::properties_from_environment;
 pub use sources::gathered::GatheredProperties;
 pub use sources::properties::Properties;
 pub use sources::providers::{NoSources, ProviderSources, resolve_providers};
+pub use sources::text::{EncodingError, decode_lossy, decode_properties, decode_text};
 pub use throttled_replicas::ThrottledReplicas;
 pub use topic::{CleanupPolicy, CompressionType, TimestampType, TopicSettings};
 pub use topic_tier::TierSettings;

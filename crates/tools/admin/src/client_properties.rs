@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use config::{Properties, ProviderSources, resolve_providers};
 
 use crate::notices::note;
-use crate::text_files::{read_properties, read_properties_text};
+use crate::text_files::read_properties;
 
 /// Reads a properties file and replaces its variables, as Kafka's clients do.
 pub fn read_client_properties(path: &Path) -> Result<Properties> {
@@ -36,7 +36,7 @@ impl ProviderSources for Machine {
         path.canonicalize().ok()
     }
 
-    fn text(&self, path: &Path) -> Result<String, String> {
-        read_properties_text(path).map_err(|error| error.root_cause().to_string())
+    fn bytes(&self, path: &Path) -> Result<Vec<u8>, String> {
+        std::fs::read(path).map_err(|error| error.to_string())
     }
 }

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow};
-use config::{EncodingError, Properties, decode_properties, decode_text};
+pub use config::decode_text;
+use config::{EncodingError, Properties, decode_properties};
 use serde::de::DeserializeOwned;
 
-/// The text of a JSON or CSV file.
+/// The text of a JSON or CSV file, or of a secret.
 pub fn read_text(path: &Path) -> Result<String> {
     read(path, decode_text)
 }
@@ -54,7 +55,7 @@ mod tests {
         for (content, cause) in [
             (&b""[..], "the file is empty"),
             (b"[1,\n\"2\"]", "at line 2 column 3"),
-            (b"[1,\n\"\xfc\"]", "line 2 has the byte 0xfc"),
+            (b"[1,\n\"\xfc\"]", "line 2 isn't UTF-8"),
         ] {
             let text = error(content);
             assert!(text.contains("plan.json") && text.contains(cause), "{text}");

@@ -92,12 +92,8 @@ fn key(block: Block, password: Option<&str>) -> Result<PrivateKeyDer<'static>, S
 }
 
 fn blocks(bytes: &[u8]) -> Result<Vec<Block>, String> {
-    // PowerShell writes UTF-16, which becomes ASCII when its NUL bytes are removed. Environment variables often have a
-    // backslash and an `n` in place of a line break.
-    let text = String::from_utf8_lossy(bytes)
-        .replace('\0', "")
-        .replace("\\n", "\n")
-        .replace("\\r", "\n");
+    // Environment variables often have a backslash and an `n` in place of a line break.
+    let text = config::decode_lossy(bytes).replace("\\n", "\n").replace("\\r", "\n");
     let block = |text: &str| {
         let (label, rest) = text.split_once(DASHES)?;
         let (body, _) = rest.split_once(&format!("{DASHES}END{label}{DASHES}"))?;

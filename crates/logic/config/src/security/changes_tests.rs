@@ -25,8 +25,8 @@ impl ProviderSources for Machine {
         Some(path.to_owned())
     }
 
-    fn text(&self, path: &Path) -> Result<String, String> {
-        let text = (path == Path::new("/secrets")).then(|| "word=geheim\nnone=\npem=-----END X-----".to_owned());
+    fn bytes(&self, path: &Path) -> Result<Vec<u8>, String> {
+        let text = (path == Path::new("/secrets")).then(|| "word=geheim\nnone=\npem=-----END X-----".into());
         text.ok_or_else(|| "no such file".to_owned())
     }
 }

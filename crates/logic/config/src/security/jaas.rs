@@ -69,14 +69,20 @@ impl Jaas {
     }
 
     fn from_file(view: &View<'_, '_>, path: &str) -> Result<Option<Self>, String> {
-        let text = view.sources.text(Path::new(path));
-        let mut sections = parse_file(&text.map_err(|reason| format!("can't read the file: {reason}"))?)?;
+        let bytes = view.sources.bytes(Path::new(path));
+        let bytes = bytes.map_err(|reason| format!("can't read the file: {reason}"))?;
+        let mut sections = parse_file(&crate::decode_lossy(&bytes))?;
         let own = view.listener.as_ref().map(|name| format!("{name}.KafkaServer"));
         let own = own.and_then(|name| sections.remove_entry(&name));
         let Some((name, mut modules)) = own.or_else(|| sections.remove_entry(general_section(view))) else {
             return Ok(None);
         };
         for (option, value) in modules.iter_mut().flat_map(|module| &mut module.options) {
+            if option.contains(char::REPLACEMENT_CHARACTER) || value.contains(char::REPLACEMENT_CHARACTER) {
+                return Err(format!(
+                    "the option {option} in {name} isn't UTF-8: save the file as UTF-8"
+                ));
+            }
             let unset = || format!("the option {option} in {name} has a ${{property}} that no -D in KAFKA_OPTS sets");
             *value = expand(value, view.sources).ok_or_else(unset)?;
         }

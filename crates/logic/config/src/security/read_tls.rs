@@ -222,7 +222,8 @@ fn pem(view: &mut View<'_, '_>, key: &str, librdkafka_key: &str) -> Option<Setti
 /// key and the certificate in separate files.
 fn pem_file(view: &mut View<'_, '_>, key: &str) -> Option<Setting<String>> {
     let given = view.of_client(key)?;
-    let text = view.sources.text(Path::new(given.value));
+    let bytes = view.sources.bytes(Path::new(given.value));
+    let text = bytes.map(|bytes| crate::decode_lossy(&bytes).into_owned());
     let text = text.map_err(|reason| view.invalid(&given, format!("can't read the file: {reason}")));
     Some(given.map(|_| text.unwrap_or_default()))
 }

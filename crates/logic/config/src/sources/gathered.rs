@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use crate::broker_keys::broker_key;
 use crate::error::{ConfigError, ConfigErrors, Warning};
+use crate::key::ConfigKey;
 use crate::sources::environment::key_of;
 use crate::sources::properties::Properties;
 
@@ -28,7 +30,13 @@ impl GatheredProperties {
     /// Adds the entries of a file. If a key occurs twice, the last line wins, as in Java, and a warning is recorded.
     pub fn add_file(&mut self, name: &str, text: &str) {
         self.file = Some(name.to_owned());
-        for (line, key, value) in Properties::parse_lines(text) {
+        let in_ascii = Properties::parse_lines(&text.replace(|letter: char| !letter.is_ascii(), "?"));
+        for ((line, key, value), (_, _, in_ascii)) in Properties::parse_lines(text).into_iter().zip(in_ascii) {
+            if value != in_ascii && broker_key(&key).is_some_and(ConfigKey::is_sensitive) {
+                let message = "Klamm reads its non-ASCII characters as UTF-8, and Java as Latin-1, which gives another secret: \
+                               write them as \\uXXXX";
+                self.warnings.push(Warning::doubtful(&key, message));
+            }
             if self
                 .properties
                 .get(&key)
@@ -74,7 +82,7 @@ impl GatheredProperties {
         &self.properties
     }
 
-    /// Warnings about keys that a file sets twice.
+    /// Warnings about keys that a file sets twice, and about secrets that Java would read differently.
     #[must_use]
     pub fn warnings(&self) -> &[Warning] {
         &self.warnings
@@ -118,6 +126,18 @@ impl GatheredProperties {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_secret_that_java_reads_differently_is_named_and_not_shown() {
+        let mut gathered = GatheredProperties::new();
+        let text = "broker.rack=zürich\nssl.key.password=h\\u00e4\nlistener.name.a.ssl.keystore.password=hä";
+        gathered.add_file("file", text);
+        let [warning] = gathered.warnings() else {
+            panic!("{:?}", gathered.warnings());
+        };
+        assert_eq!(warning.key(), "listener.name.a.ssl.keystore.password");
+        assert!(!warning.to_string().contains('ä'));
+    }
 
     #[test]
     fn messages_name_the_place_that_counts() {

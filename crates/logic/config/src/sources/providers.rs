@@ -14,6 +14,7 @@ use regex::Regex;
 
 use crate::error::{ConfigError, ConfigErrors, Warning};
 use crate::sources::properties::Properties;
+use crate::sources::text::{EncodingError, decode_properties, decode_text};
 use crate::value;
 
 const PROVIDERS: &str = "config.providers";
@@ -26,11 +27,11 @@ pub trait ProviderSources {
     fn variable(&self, name: &str) -> Option<String>;
     /// The canonical path, with symbolic links, `.` and `..` resolved. `None` if the path doesn't exist.
     fn real_path(&self, path: &Path) -> Option<PathBuf>;
-    /// The text of a file.
+    /// The content of a file.
     ///
     /// # Errors
     /// The file can't be read. The error gives the reason, but not the path.
-    fn text(&self, path: &Path) -> Result<String, String>;
+    fn bytes(&self, path: &Path) -> Result<Vec<u8>, String>;
     /// The entries of the Kubernetes Secret `NAMESPACE/NAME` or `NAME`.
     ///
     /// # Errors
@@ -53,7 +54,7 @@ impl ProviderSources for NoSources {
         None
     }
 
-    fn text(&self, _: &Path) -> Result<String, String> {
+    fn bytes(&self, _: &Path) -> Result<Vec<u8>, String> {
         Err("files can't be used here".to_owned())
     }
 }
@@ -244,7 +245,7 @@ impl<'a> Providers<'a> {
             Some(Provider::KubernetesSecret { separator }) => self.secret(path, key, separator),
             Some(Provider::File(allowed)) => {
                 let path = allowed.check(path, self.sources)?;
-                let text = self.text(&path)?;
+                let text = self.text(&path, decode_properties)?;
                 let properties = Properties::parse(&text);
                 let missing = || Unresolved::Warns(format!("{} has no key {key}", path.display()));
                 properties.get(key).map(str::to_owned).ok_or_else(missing)
@@ -257,7 +258,7 @@ impl<'a> Providers<'a> {
                 if !is_name || self.sources.real_path(&file).is_none() {
                     return Err(missing());
                 }
-                self.text(&file)
+                self.text(&file, decode_text)
             }
         }
     }
@@ -288,9 +289,10 @@ impl<'a> Providers<'a> {
         Ok(entries.into_values().collect::<Vec<_>>().join(separator))
     }
 
-    fn text(&self, path: &Path) -> Result<String, Unresolved> {
-        let unreadable = |reason| Unresolved::Fails(format!("can't read {}: {reason}", path.display()));
-        self.sources.text(path).map_err(unreadable)
+    fn text(&self, path: &Path, decode: fn(&[u8]) -> Result<String, EncodingError>) -> Result<String, Unresolved> {
+        let unreadable = |reason: String| Unresolved::Fails(format!("can't read {}: {reason}", path.display()));
+        let bytes = self.sources.bytes(path).map_err(unreadable)?;
+        decode(&bytes).map_err(|error| unreadable(error.to_string()))
     }
 }
 
@@ -358,10 +360,10 @@ mod tests {
             let known = self.0.iter().any(|(known, _)| Path::new(known).starts_with(path));
             known.then(|| path.to_owned())
         }
-        fn text(&self, path: &Path) -> Result<String, String> {
+        fn bytes(&self, path: &Path) -> Result<Vec<u8>, String> {
             let found = self.0.iter().find(|(known, _)| Path::new(known) == path);
             found
-                .map(|(_, text)| (*text).to_owned())
+                .map(|(_, text)| (*text).into())
                 .ok_or_else(|| "No such file".to_owned())
         }
         fn kubernetes_secret(&self, name: &str) -> Result<BTreeMap<String, String>, String> {

@@ -59,7 +59,7 @@ impl Encoder {
     }
 
     fn encode(&self, part: &str, json: &str, message: Option<&str>) -> Result<Vec<u8>> {
-        let encoded = self.schema.encode(json.trim_start_matches('\u{feff}'), message);
+        let encoded = self.schema.encode(json, message);
         let encoded = encoded.with_context(|| format!("the {part} doesn't fit {}", self.title))?;
         Ok(with_prefix(self.id, &encoded))
     }

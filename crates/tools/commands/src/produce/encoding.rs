@@ -81,8 +81,8 @@ impl Encoding {
             if record.key.is_none() && value.trim_ascii().is_empty() {
                 return Ok(None);
             }
-            let json = str::from_utf8(value).context("the value isn't UTF-8")?;
-            *value = encoder.value(json, self.message.as_deref())?;
+            let json = admin::text_files::decode_text(value).context("can't read the value")?;
+            *value = encoder.value(&json, self.message.as_deref())?;
         }
         if let Some((encoder, key)) = self.keys.as_ref().zip(record.key.as_mut()) {
             let text = str::from_utf8(key).context("the key isn't UTF-8")?;

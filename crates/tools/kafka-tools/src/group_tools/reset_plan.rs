@@ -61,7 +61,10 @@ fn add(plan: &mut Plan, cells: &[&str], groups: &[&str]) -> Result<()> {
         ([_, _, _], _) => bail!("expected group,topic,partition,offset, because several groups are given"),
         _ => bail!("expected topic,partition,offset or group,topic,partition,offset"),
     };
-    let place = (topic.to_owned(), number(partition, "partition")?);
+    // Spaces around a group's id belong to it, unless only the id without them is given.
+    let is_padded = !groups.contains(&group) && groups.contains(&group.trim());
+    let group = if is_padded { group.trim() } else { group };
+    let place = (topic.trim().to_owned(), number(partition, "partition")?);
     let offset = number(offset, "offset")?;
     let before = plan.entry(group.to_owned()).or_default().insert(place, offset);
     if before.is_some_and(|before| before != offset) {
@@ -151,6 +154,7 @@ mod tests {
             "a;0;5\r\nb;1;6\r\n",
             "a\t0\t5\rb\t1\t6",
             "\"a\", \"0\", \"5\"\n\n  \n\"b\",\"1\",\"6\"",
+            " a , 0 , 5\n g ,b,1,6",
             "Topic,Partition,Offset\na,0,5,\nb,1,6,\n,,,\n",
         ] {
             assert_eq!(parse_plan(text, &["g"]).unwrap(), plan, "{text:?}");
@@ -172,6 +176,7 @@ mod tests {
             ),
             ("a,0,1\na,0,2\n", "line 2 (a,0,2): a-0 has another offset"),
             ("\"g\nh\",a,0,1\n\"a,0,1", "line 3 has a quote that is never closed"),
+            ("a,0,1\r\n\r\na,0,2\r\n", "line 3 (a,0,2)"),
             ("a,x,1", "the partition is x"),
         ] {
             let error = format!("{:#}", parse_plan(text, &["g"]).unwrap_err());

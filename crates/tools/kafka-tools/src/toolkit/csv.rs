@@ -6,6 +6,7 @@
 
 use admin::printable::is_hidden;
 use anyhow::{Result, ensure};
+use csv::{ReaderBuilder, StringRecord};
 
 /// The CSV library of Kafka's tool quotes any cell longer than this, even if the cell doesn't need quotes.
 const UNQUOTED_MAX: usize = 24;
@@ -18,7 +19,7 @@ pub(crate) struct Row<'a> {
     /// The number of the row's first line, from 1.
     pub(crate) line: usize,
     pub(crate) text: &'a str,
-    /// The cells without their quotes. Empty cells at the end are left out.
+    /// The cells without their quotes. Only the first keeps its spaces, and empty cells at the end are left out.
     pub(crate) cells: Vec<String>,
 }
 
@@ -54,21 +55,40 @@ pub(crate) fn unguarded(text: &str) -> Option<String> {
     (guarded(&name) == text).then_some(name)
 }
 
-/// Splits the text into rows. Commas, semicolons or tabs separate the cells. Inside quotes, separators and line ends
-/// are plain text, and a doubled quote stands for one quote.
+/// Splits the text into rows. The separator is a comma, a semicolon or a tab: the one that splits the most rows.
 pub(crate) fn rows(text: &str) -> Result<Vec<Row<'_>>> {
-    let (mut rows, mut rest, mut line) = (Vec::new(), text, 1);
-    while !rest.is_empty() {
-        let end = unquoted(rest).find(|(_, letter)| matches!(letter, '\n' | '\r'));
-        let (text, after) = rest.split_at(end.map_or(rest.len(), |(at, _)| at));
+    let reader = |separator| {
+        ReaderBuilder::new()
+            .has_headers(false)
+            .flexible(true)
+            .delimiter(separator)
+            .from_reader(text.as_bytes())
+    };
+    let split_rows = |separator: &u8| {
+        reader(*separator)
+            .records()
+            .flatten()
+            .filter(|row| row.len() > 1)
+            .count()
+    };
+    let mut reader = reader(b"\t;,".iter().copied().max_by_key(split_rows).unwrap_or(b','));
+    let (mut rows, mut record, mut start, mut lines_before) = (Vec::new(), StringRecord::new(), 0, 0);
+    while reader.read_record(&mut record)? {
+        // The reader counts the empty lines before a record as a part of it.
+        let end = usize::try_from(reader.position().byte())?;
+        let read = &text[start..end];
+        let own = read.trim_start_matches(['\r', '\n']);
+        lines_before += read.matches('\n').count();
+        let line = 1 + lines_before - own.matches('\n').count();
         ensure!(
-            text.matches('"').count().is_multiple_of(2),
+            own.matches('"').count().is_multiple_of(2),
             "line {line} has a quote that is never closed"
         );
-        let cells = cells(text);
-        rows.push(Row { line, text, cells });
-        line += 1 + text.matches('\n').count();
-        rest = after.strip_prefix("\r\n").or(after.get(1..)).unwrap_or_default();
+        let others = record.iter().skip(1).map(|cell| cell.trim().trim_matches('"'));
+        let mut cells = Vec::from_iter(record.get(0).into_iter().chain(others).map(str::to_owned));
+        while cells.pop_if(|cell| cell.trim().is_empty()).is_some() {}
+        rows.push(Row { line, text: own, cells });
+        start = end;
     }
     Ok(rows)
 }
@@ -88,32 +108,6 @@ fn guarded(name: &str) -> String {
         }
     }
     text
-}
-
-/// The characters outside of quotes, with their positions.
-fn unquoted(text: &str) -> impl Iterator<Item = (usize, char)> {
-    let mut is_quoted = false;
-    text.char_indices().filter(move |(_, letter)| {
-        is_quoted ^= *letter == '"';
-        !is_quoted
-    })
-}
-
-fn cells(row: &str) -> Vec<String> {
-    let is_used = |separator: &char| unquoted(row).any(|(_, letter)| letter == *separator);
-    let separator = [',', ';', '\t'].into_iter().find(is_used);
-    let ends = unquoted(row).filter(|(_, letter)| Some(*letter) == separator);
-    let (mut cells, mut start) = (Vec::new(), 0);
-    for end in ends.map(|(at, _)| at).chain([row.len()]) {
-        let text = row[start..end].trim();
-        let inner = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
-        cells.push(inner.map_or_else(|| text.to_owned(), |inner| inner.replace("\"\"", "\"")));
-        start = end + 1;
-    }
-    while cells.last().is_some_and(String::is_empty) {
-        cells.pop();
-    }
-    cells
 }
 
 #[cfg(test)]
@@ -146,11 +140,12 @@ mod tests {
             let names = names.iter().flat_map(|name| parts.map(|part| format!("{name}{part}")));
             names.collect()
         };
-        for name in longer(longer(longer(longer(vec![String::new()])))) {
-            let text = format!("{},1\n", cell(&name));
-            let [row] = &rows(&text).unwrap()[..] else {
-                panic!("{text:?}");
-            };
+        let names = longer(longer(longer(longer(vec![String::new()]))));
+        let text = String::from_iter(names.iter().map(|name| format!("{},1\n", cell(name))));
+        let rows = rows(&text).unwrap();
+        assert_eq!(rows.len(), names.len());
+        for (name, row) in names.into_iter().zip(rows) {
+            let text = row.text;
             let read = unguarded(&row.cells[0]).unwrap_or_else(|| row.cells[0].clone());
             assert_eq!((read, row.cells.len()), (name, 2));
             assert!(!is_formula(&row.cells[0]) && !text.contains(is_hidden), "{text:?}");

@@ -1,12 +1,12 @@
 //! Reads records from the lines of standard input, byte for byte.
 //!
-//! A byte-order mark at the start isn't part of the first record. UTF-16 input is refused, because splitting it into
-//! lines at the byte 0x0a would corrupt it. UTF-16 isn't converted either, because records may hold any bytes.
+//! A byte-order mark at the start isn't part of the first record. That of UTF-16 is refused, because splitting the
+//! input at the byte 0x0a would corrupt it. UTF-16 isn't converted either, because records may hold any bytes.
 
 use std::io::BufRead;
 
-use anyhow::{Context as _, Result, bail};
-use config::{is_first_line_of_utf16, without_utf8_mark};
+use anyhow::{Context as _, Result, ensure};
+use encoding_rs::{Encoding, UTF_8};
 
 use crate::output::note;
 
@@ -30,27 +30,16 @@ impl<R: BufRead> InputLines<R> {
         if self.input.read_until(b'\n', &mut line).context(unreadable)? == 0 {
             return Ok(None);
         }
-        let is_ended = line.pop_if(|last| *last == b'\n').is_some();
-        if self.number == 0 {
-            // Peeking at the next byte may block, so do it only if the line so far looks like UTF-16.
-            if is_ended && is_first_line_of_utf16(&line, Some(0)) {
-                let next = self.input.fill_buf().context(unreadable)?.first().copied();
-                if is_first_line_of_utf16(&line, next) {
-                    // The error message suggests an iconv command. Without a byte-order mark, that command must name
-                    // the byte order.
-                    let encoding = match line.first() {
-                        Some(0xfe | 0xff) => "UTF-16",
-                        _ if line.len().is_multiple_of(2) => "UTF-16LE",
-                        _ => "UTF-16BE",
-                    };
-                    bail!("standard input is UTF-16: convert it, as in `iconv -f {encoding} -t UTF-8 FILE | ...`");
-                }
-            }
-            let marked = line.len();
-            line = without_utf8_mark(&line).to_vec();
-            if line.len() < marked {
-                note("the byte-order mark at the start of standard input is left out of the first record");
-            }
+        line.pop_if(|last| *last == b'\n');
+        if self.number == 0
+            && let Some((encoding, mark_length)) = Encoding::for_bom(&line)
+        {
+            ensure!(
+                encoding == UTF_8,
+                "standard input begins like UTF-16: convert it, as in `iconv -f UTF-16 -t UTF-8 FILE | ...`"
+            );
+            line.drain(..mark_length);
+            note("the byte-order mark at the start of standard input is left out of the first record");
         }
         line.pop_if(|last| *last == b'\r');
         self.number += 1;
@@ -77,7 +66,7 @@ mod tests {
         for input in [&b"\xef\xbb\xbfa\r\n\r\nb"[..], b"a\n\nb\n"] {
             assert_eq!(lines(input).unwrap(), [&b"a"[..], b"", b"b"]);
         }
-        for bytes in [&b"\xff\xfe\x00\x01"[..], b"f\xfcr \xef\xbb\xbf", b"\0\xfe"] {
+        for bytes in [&b"\xff\x00\x01"[..], b"f\xfcr \xef\xbb\xbf", b"\0\xfe"] {
             assert_eq!(lines(&[bytes, b"\nx\n"].concat()).unwrap(), [bytes, b"x"]);
         }
     }
@@ -85,10 +74,8 @@ mod tests {
     #[test]
     fn utf16_is_refused_before_a_letter_is_cut() {
         for units in [u16::to_le_bytes as fn(u16) -> [u8; 2], u16::to_be_bytes] {
-            for text in ["\u{feff}a\r\nb\r\n", "a\r\nb\r\n", "a\nb\n"] {
-                let text: Vec<u8> = text.encode_utf16().flat_map(units).collect();
-                assert!(lines(&text).unwrap_err().to_string().contains("iconv"));
-            }
+            let text: Vec<u8> = "\u{feff}a\r\nb\r\n".encode_utf16().flat_map(units).collect();
+            assert!(lines(&text).unwrap_err().to_string().contains("iconv"));
         }
     }
 }

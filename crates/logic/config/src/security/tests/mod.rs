@@ -40,10 +40,10 @@ impl ProviderSources for Options {
         None
     }
 
-    fn text(&self, path: &Path) -> Result<String, String> {
+    fn bytes(&self, path: &Path) -> Result<Vec<u8>, String> {
         match path.to_str() {
-            Some("/jaas") => Ok(expanded(LOGIN_FILE)),
-            Some("/pem") => Ok(PEM.to_owned()),
+            Some("/jaas") => Ok(expanded(LOGIN_FILE).into()),
+            Some("/pem") => Ok(PEM.into()),
             _ => Err("no such file".to_owned()),
         }
     }
