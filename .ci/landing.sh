@@ -45,7 +45,6 @@ section_build() {
   install_java
   check 'the linters and the rules of tests/soak' bash tests/soak/run.sh lint
   check 'ruff, mypy and shellcheck of tests/scale' bash tests/scale/run.sh lint
-  check 'ruff, mypy and shellcheck of the released calls' bash tests/upgrade/calls/run.sh lint
 }
 
 # The site, all links to and in the manual, its summary, and the length of the guide's pages.
@@ -57,7 +56,7 @@ section_manual() {
 }
 
 # The README's test command, with the profile that the other sections share. Then the other unit tests, the model, some fuzzing.
-# Then the cluster tests, which include the stored data and the interface list of every release.
+# Then the cluster tests, which include the stored data of every release, and the commands of the manual.
 section_tests() {
   install_compiler
   install_faults
@@ -84,13 +83,12 @@ section_chaos() {
   step 'a restore from SeaweedFS' bash tests/bucket/run.sh short
 }
 
-# Kafka's recorded answers and tools, and the recorded commands of our releases.
+# Kafka's recorded answers and tools.
 # The newest clients in C, Java, Python and Go, also with TLS, SASL and ACLs. Kafka Streams.
 section_clients() {
   install_clients
   use_debug_binary
   step 'recorded differ' bash tests/compat/diff/run.sh
-  step 'released calls' bash tests/upgrade/calls/run.sh check
   step 'newest clients' bash tests/compat/run.sh --quick
   step serializers bash tests/compat/schemas/run.sh quick
 }

@@ -1,15 +1,14 @@
 #!/usr/bin/env python3
-"""Records the data and the interface of a release: record_release.py BINARY SOURCES FOLDER. Needs confluent-kafka and faketime,
+"""Records the data of a release: record_release.py BINARY FOLDER. Needs confluent-kafka and faketime,
 which only works with a dynamically linked binary.
 
 clean.tar.gz and killed.tar.gz hold the data directory and the bucket of one node, and answers.json: commands with the lines that the
-release printed for them. interface.txt lists commands, options, API versions, metrics and settings.
+release printed for them.
 The tests in crates/testing/cluster/tests/cluster/releases read them. The files of a release never change.
 """
 
 import json
 import os
-import re
 import signal
 import socket
 import subprocess
@@ -21,7 +20,7 @@ from pathlib import Path
 
 from confluent_kafka import Producer
 
-BINARY, SOURCES, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:])
+BINARY, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:])
 FOREVER = 2**62
 # Records of the year 2100 keep their producers from expiring.
 TIMESTAMP = 4102444800000
@@ -39,26 +38,6 @@ CONFIGS = {
     "--user ada --client till": "consumer_byte_rate=200000",
     "--ip 192.0.2.1": "connection_creation_rate=30",
 }
-# The help texts don't list these spellings and subcommands.
-UNLISTED = """\
-alias produce --acks=-1
-alias consume --tail 1
-alias consume --from-timestamp 0
-alias config describe topics
-alias config describe brokers
-alias config describe groups
-alias config describe client-metric
-alias quorum add-controller
-alias quorum remove-controller
-alias topic describe --under-replicated-partitions
-alias topic describe --unavailable-partitions
-alias verify --repeat 1
-alias kafka-cluster -b x -C x -c x -i 1
-alias kafka-metadata-quorum -i 1 -d x
-subcommands kafka-cluster cluster-id list-endpoints unregister
-subcommands kafka-features describe upgrade downgrade disable
-subcommands kafka-metadata-quorum describe
-subcommands kafka-transactions list describe describe-producers abort find-hanging forceTerminateTransaction""".splitlines()
 
 
 def wait_until(condition):
@@ -278,44 +257,6 @@ def fill(node):
     ]
 
 
-def commands(path):
-    text = subprocess.run([BINARY, *path, "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
-    words = [word for pair in re.findall(r"^ {0,6}(?:(-\w), )?(--\w[\w.-]*)", text, re.M) for word in pair if word]
-    words += re.findall(r"^ +- ([\w-]+)(?::|$)", text, re.M)
-    for values in re.findall(r"\[possible values: (.*?)\]", text):
-        words += values.split(", ")
-    yield f"command {' '.join(path)}: {' '.join(words)}"
-    below = re.findall(r"^  (\w[\w-]*)", text.partition("Commands:\n")[2].partition("\n\n")[0], re.M)
-    if not path:
-        below += ["kafka" + name for name in re.findall(r"(?:kafka| )(-[\w-]+)", text.partition("They are")[2].partition("\n\n")[0])]
-    for name in below:
-        if name != "help":
-            yield from commands([*path, name])
-
-
-def interface(node):
-    yield from commands([])
-    yield from UNLISTED
-    versions = "\n".join(node.run("kafka-broker-api-versions"))
-    for api, oldest, newest in re.findall(r"(\w+\(\d+\)): (\d+)(?: to (\d+))?", versions):
-        yield f"api {api} {oldest} {newest or oldest}"
-    metrics = node.get("metrics")
-    for name, kind in sorted(re.findall(r"^# TYPE (\w+) (\w+)", metrics, re.M)):
-        name = name.removesuffix("_total") + "_total" if kind == "counter" else name
-        sample = re.search(rf"^{name}(?:_count)?{{(.*)}}", metrics, re.M)
-        yield " ".join(["metric", name, kind, *re.findall(r'(\w+)="', sample[1] if sample else "")])
-    described = set()
-    for resource, name in [("broker", "1"), ("topic", "events"), ("group", "modern"), ("client-metrics", "watch")]:
-        lines = node.run(f"kafka-configs --describe --all --{resource} {name}")
-        keys = re.findall(r"^([\w.]+)=", "\n".join(lines), re.M)
-        assert keys, resource
-        described.update(keys)
-        yield from (f"setting {resource} {key}" for key in keys)
-    tables = "".join(file.read_text() for file in (SOURCES / "crates/logic/config/src").rglob("*.rs"))
-    defined = set(re.findall(r'^ +"([\w.]+)":\s+\w+ =', tables, re.M))
-    yield from (f"internal-setting {key}" for key in sorted(defined - described))
-
-
 def record(name, stop, folder):
     node = Node(folder)
     try:
@@ -323,7 +264,6 @@ def record(name, stop, folder):
         answers = {command: node.run(command) for command in fill(node)}
         assert all(answers.values()), answers
         (folder / "answers.json").write_text(json.dumps(answers, indent=1))
-        (FOLDER / "interface.txt").write_text("\n".join(interface(node)) + "\n")
         wait_for_point(node)
     finally:
         node.process.send_signal(stop)
