@@ -1,11 +1,9 @@
 //! The broker's counters and gauges. They measure the same quantities as Kafka's metrics.
 
-use std::fmt;
 use std::sync::Arc;
 
 use coordinators::CoordinatorMetrics;
-use prometheus_client::encoding::{EncodeLabelSet, EncodeMetric, MetricEncoder};
-use prometheus_client::metrics::MetricType;
+use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -89,53 +87,41 @@ impl BrokerMetrics {
             "1 while the controller has this broker fenced",
             &self.replicas.fenced,
         );
-        for (name, old_name, text, gauge) in [
-            (
-                "klamm_server_replica_manager_leaders",
-                "klamm_server_replica_manager_leader_count",
-                "Partitions led here",
-                &self.replicas.leader_count,
-            ),
-            (
-                "klamm_server_replica_manager_partitions",
-                "klamm_server_replica_manager_partition_count",
-                "Replicas hosted here",
-                &self.replicas.partition_count,
-            ),
-            (
-                "klamm_server_replica_manager_under_min_isr_partitions",
-                "klamm_server_replica_manager_under_min_isr_partition_count",
-                "Partitions led here whose ISR is below min.insync.replicas",
-                &self.replicas.under_min_isr_partitions,
-            ),
-            (
-                "klamm_controller_offline_partitions",
-                "klamm_controller_offline_partitions_count",
-                "Partitions of the cluster that have no leader, or aren't restored yet",
-                &self.replicas.offline_partitions,
-            ),
-            (
-                "klamm_log_manager_offline_log_directories",
-                "klamm_log_manager_offline_log_directory_count",
-                "Data directories that failed",
-                &self.replicas.offline_log_directories,
-            ),
-            (
-                "klamm_log_manager_full_log_directories",
-                "klamm_log_manager_full_log_directory_count",
-                "Data directories without room for records",
-                &self.replicas.full_log_directories,
-            ),
-            (
-                "klamm_log_cleaner_uncleanable_partitions",
-                "klamm_log_cleaner_uncleanable_partitions_count",
-                "Replicas that are no longer compacted after an error",
-                &self.replicas.uncleanable_partitions,
-            ),
-        ] {
-            registry.register(name, text, gauge.clone());
-            registry.register(old_name, format!("The same as {name}"), Untyped(gauge.clone()));
-        }
+        gauge(
+            "klamm_server_replica_manager_leaders",
+            "Partitions led here",
+            &self.replicas.leader_count,
+        );
+        gauge(
+            "klamm_server_replica_manager_partitions",
+            "Replicas hosted here",
+            &self.replicas.partition_count,
+        );
+        gauge(
+            "klamm_server_replica_manager_under_min_isr_partitions",
+            "Partitions led here whose ISR is below min.insync.replicas",
+            &self.replicas.under_min_isr_partitions,
+        );
+        gauge(
+            "klamm_controller_offline_partitions",
+            "Partitions of the cluster that have no leader, or aren't restored yet",
+            &self.replicas.offline_partitions,
+        );
+        gauge(
+            "klamm_log_manager_offline_log_directories",
+            "Data directories that failed",
+            &self.replicas.offline_log_directories,
+        );
+        gauge(
+            "klamm_log_manager_full_log_directories",
+            "Data directories without room for records",
+            &self.replicas.full_log_directories,
+        );
+        gauge(
+            "klamm_log_cleaner_uncleanable_partitions",
+            "Replicas that are no longer compacted after an error",
+            &self.replicas.uncleanable_partitions,
+        );
         registry.register(
             "klamm_log_manager_set_aside_logs",
             "Logs that are kept although they belong to no replica",
@@ -265,21 +251,6 @@ impl BrokerMetrics {
     }
 }
 
-/// A gauge that is exported without a Prometheus type, so that it can keep its `_count` name from an earlier release.
-/// Prometheus reserves that suffix for histograms, summaries and untyped metrics.
-#[derive(Debug)]
-struct Untyped(Gauge);
-
-impl EncodeMetric for Untyped {
-    fn encode(&self, encoder: MetricEncoder<'_>) -> fmt::Result {
-        self.0.encode(encoder)
-    }
-
-    fn metric_type(&self) -> MetricType {
-        MetricType::Unknown
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use prometheus_client::encoding::text::encode;
@@ -287,9 +258,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_gauge_ends_in_count_and_the_old_names_stay() {
+    fn no_gauge_ends_in_count() {
         let metrics = BrokerMetrics::default();
-        metrics.replicas.leader_count.set(7);
         let mut registry = Registry::default();
         metrics.register(&mut registry);
         let mut text = String::new();
@@ -297,12 +267,5 @@ mod tests {
         let gauges = text.lines().filter(|line| line.ends_with(" gauge"));
         let odd: Vec<&str> = gauges.filter(|line| line.ends_with("_count gauge")).collect();
         assert_eq!(odd, [""; 0]);
-        for line in [
-            "klamm_server_replica_manager_leaders 7",
-            "# TYPE klamm_server_replica_manager_leader_count unknown",
-            "klamm_server_replica_manager_leader_count 7",
-        ] {
-            assert!(text.lines().any(|shown| shown == line), "{line} in {text}");
-        }
     }
 }
