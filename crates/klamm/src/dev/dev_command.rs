@@ -306,7 +306,6 @@ fn announce(
         if let Some(security) = security {
             writeln!(out, "command.config={}", security.client_properties(ADMIN).display())?;
         }
-        // New lines go last, because scripts also read them by position.
         if let Some(url) = registry {
             writeln!(out, "schema.registry.url={url}")?;
         }

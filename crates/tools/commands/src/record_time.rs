@@ -1,7 +1,7 @@
 //! A point in time that selects records, as in `--since` and `--to-timestamp`.
 //!
 //! The parser refuses a small number, which is mostly a mistake. But tests give their records such timestamps, and for
-//! their topics the number has a clear meaning. Scripts also write 1 for "from the beginning".
+//! their topics the number has a clear meaning.
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
@@ -23,17 +23,6 @@ impl RecordTime {
             (Ok(ms), _) => Ok(Self { ms, doubt: None }),
             (Err(why), Ok(ms @ 1..SMALL_NUMBERS_END)) => Ok(Self { ms, doubt: Some(why) }),
             (Err(why), _) => Err(why),
-        }
-    }
-
-    /// Parses the start of a read or the target of a reset. In Kafka's protocol, -2 means the earliest offset.
-    pub(crate) fn parse_start(text: &str) -> Result<Self, String> {
-        match text.trim().parse::<i64>() {
-            Ok(ms @ (-2 | 1)) => Ok(Self {
-                ms: ms.max(0),
-                doubt: None,
-            }),
-            _ => Self::parse(text),
         }
     }
 

@@ -28,6 +28,7 @@ fn word(name: &'static str, help: &'static str) -> PossibleValue {
     PossibleValue::new(name).help(help)
 }
 
+/// The plurals are the words of `kafka-configs --entity-type`.
 impl Choice for ResourceType {
     fn choices() -> Vec<(Self, PossibleValue)> {
         vec![
@@ -39,7 +40,7 @@ impl Choice for ResourceType {
             (Self::Group, word("group", "A group of any type").alias("groups")),
             (
                 Self::ClientMetrics,
-                word("client-metrics", "A subscription to client metrics (KIP-714)").alias("client-metric"),
+                word("client-metrics", "A subscription to client metrics (KIP-714)"),
             ),
         ]
     }

@@ -56,7 +56,7 @@ pub(super) struct ChaosArgs {
     #[arg(long, value_parser = parse_duration, default_value = "5s")]
     pub(super) every: Duration,
     /// End the run after this number of faults
-    #[arg(long, alias = "repeat")]
+    #[arg(long)]
     pub(super) faults: Option<u32>,
     /// Allow a second fault to begin during the first
     #[arg(long)]

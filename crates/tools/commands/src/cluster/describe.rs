@@ -151,7 +151,6 @@ fn render(cluster: &ClusterDescription, connection: &Connection) -> String {
         let top = CommandLine::new(connection, ["top"]).option("--node", id);
         lines.push(format!("  next: `{top}` shows their rates, and how to set a quota"));
     }
-    // The table of nodes must stay last, because scripts read it from the end of the output.
     lines.extend([String::new(), nodes(cluster)]);
     lines.join("\n")
 }

@@ -62,17 +62,11 @@ pub struct ConsumeArgs {
     #[arg(long, group = "start", conflicts_with = "group", allow_negative_numbers = true)]
     offset: Option<i64>,
     /// Start at this time: an age as in 10m, 2026-01-31T12:00 (UTC, or add a zone), or milliseconds since 1970
-    #[arg(
-        long,
-        alias = "from-timestamp",
-        value_name = "TIME",
-        group = "start",
-        conflicts_with = "group"
-    )]
-    #[arg(allow_hyphen_values = true, value_parser = RecordTime::parse_start)]
+    #[arg(long, value_name = "TIME", group = "start", conflicts_with = "group")]
+    #[arg(allow_hyphen_values = true, value_parser = RecordTime::parse)]
     since: Option<RecordTime>,
     /// Print the last N records, and stop. Within a partition the offsets decide, and between partitions the timestamps
-    #[arg(long, alias = "tail", value_name = "N", group = "start", conflicts_with = "group")]
+    #[arg(long, value_name = "N", group = "start", conflicts_with = "group")]
     last: Option<u32>,
     /// Join this consumer group and commit offsets
     #[arg(short, long)]

@@ -196,7 +196,7 @@ impl DeleteArgs {
         }
     }
 
-    /// What is kept goes to standard error, so that the table stays as scripts know it.
+    /// Prints the table, and notes what is kept.
     async fn report(&self, cluster: &mut Cluster, done: Vec<(Deletion, bool)>) -> Result<()> {
         let kept = deleted_topics(cluster).await.map(Option::unwrap_or_default);
         let (mut results, mut notes) = (Vec::new(), Vec::new());

@@ -186,7 +186,7 @@ fn below_level_3_only_cordon_resume_and_a_plain_drain_work() {
     run(&cluster, "cluster resume 2 --yes");
     let unasked = cluster.klamm_json(&["cluster", "drain", "1"]).unwrap_err();
     assert!(unasked.to_string().contains("add --yes"), "{unasked}");
-    run(&cluster, "cluster drain --broker 1");
+    run(&cluster, "cluster drain 1 --yes");
     wait_until("an empty broker", SECONDS, || {
         Ok((!has_replicas(&cluster, 1)?).then_some(()))
     })

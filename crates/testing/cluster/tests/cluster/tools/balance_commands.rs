@@ -90,14 +90,13 @@ fn a_broker_is_cordoned_filled_drained_and_takes_the_place_of_a_dead_one() {
     let held = broker(&cluster, 4)["replicas"].clone();
     assert_ne!(held, 0);
 
-    // These are the options and the fields of release 0.2.
     let count = |list: &Value| list.as_array().unwrap().len();
     wait_until("a plan with every replica", SECONDS, || {
-        let plan = result(&cluster, "cluster drain -n 4 --dry-run");
+        let plan = result(&cluster, "cluster drain 4 --dry-run");
         Ok((held == count(&plan["moved"]) && held == count(&plan["remaining"])).then_some(()))
     })
     .unwrap();
-    let drained = result(&cluster, "cluster drain --broker 4 --within 1m");
+    let drained = result(&cluster, "cluster drain 4 --yes --within 1m");
     assert_eq!(held, count(&drained["moved"]), "{drained}");
     let fields = ["broker", "dryRun", "remaining"].map(|key| &drained[key]);
     assert_eq!(json!(fields), json!([4, false, []]));

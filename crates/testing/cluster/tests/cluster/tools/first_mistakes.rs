@@ -160,7 +160,7 @@ fn records_that_are_left_out_or_repeated_are_named_and_unread_ones_stay() {
     user.hears("consume t -e --since 10", 0, "as in 10s");
     let reset = |rest: &str| format!("group reset-offsets -t t --execute {rest}");
     user.hears(&reset("g --to-timestamp 1798553840"), 2, "1798553840000");
-    user.hears(&reset("g --to-timestamp 1"), 0, "1970-01-01T00:00:00.001Z");
+    user.hears(&reset("g --to-earliest"), 0, "");
     user.hears(&reset("g --to-timestamp 3600"), 1, "as in 3600s");
     user.hears(&reset("g --to-timestamp 2001-01-01T10:00+01"), 0, "T09:00:00Z");
     user.hears(&reset("w --share --to-earliest"), 0, "");

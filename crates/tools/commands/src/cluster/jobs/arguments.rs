@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use admin::balance::{Job, NoBalancer};
 use admin::error_advice::is_refused_with;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
+use clap::Args;
 use clap::builder::RangedI64ValueParser;
-use clap::{ArgGroup, Args};
 use terminal::connection_options::ConnectionArgs;
 use terminal::duration::parse_duration;
 use terminal::output::{Output, note};
@@ -70,14 +70,10 @@ pub struct MaintenanceArgs {
 
 /// `klamm cluster drain`.
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("drained").required(true))]
 pub struct DrainArgs {
     /// The broker to drain, which may be dead
-    #[arg(group = "drained", value_parser = broker_id())]
-    id: Option<i32>,
-    /// The same as ID with --yes
-    #[arg(short = 'n', long, value_name = "ID", group = "drained", value_parser = broker_id())]
-    broker: Option<i32>,
+    #[arg(value_parser = broker_id())]
+    id: i32,
     /// Unregister the broker once it is empty and has stopped
     #[arg(long)]
     remove: bool,
@@ -154,10 +150,8 @@ impl MaintenanceArgs {
 }
 
 impl DrainArgs {
-    pub(crate) async fn run(mut self) -> Result<()> {
-        let broker = self.id.or(self.broker).context("name the broker to drain")?;
-        // Scripts for release 0.2 use `--broker`, and expect no question.
-        self.options.yes |= self.broker.is_some();
+    pub(crate) async fn run(self) -> Result<()> {
+        let broker = self.id;
         if self.at_once.is_none() {
             let job = Job::Drain {
                 broker,
