@@ -26,7 +26,6 @@ mod logging;
 #[cfg(test)]
 mod manual;
 mod metrics;
-mod no_backup_file;
 mod node;
 mod node_console;
 mod node_registry;

@@ -19,7 +19,7 @@ use crate::listening::bind;
 use crate::open_files::FileShares;
 use crate::sockets::Sockets;
 use crate::strimzi::AgentPorts;
-use crate::{load_watch, no_backup_file, node_console, node_registry};
+use crate::{load_watch, node_console, node_registry};
 
 /// Starts the node's roles (broker, controller or both). The HTTP endpoints start first, so that `/readyz` can report
 /// the reason if a role has to wait for other nodes.
@@ -69,12 +69,8 @@ pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) 
         registry: registry.into(),
         runtime: tokio::runtime::Handle::current(),
     });
-    let node = Node::start(Arc::clone(&config), environment, sockets)
-        .await
-        .map_err(advised)?;
+    let node = Node::start(config, environment, sockets).await.map_err(advised)?;
     health.set_started();
-    // The start doesn't wait for a disk that hangs.
-    std::thread::Builder::new().spawn(move || no_backup_file::update(&config))?;
     Ok(node)
 }
 

@@ -122,10 +122,6 @@ async fn a_bucket_without_a_point_passes_only_before_the_first_start_or_without_
     store.answers("--read", Answer::No, "no restore point").await;
     store.put("g/pieces/a", b"a");
     store.answers("", Answer::No, "no restore point").await;
-    store.node.ran_without_backup = true;
-    store.answers("", Answer::Yes, "restart the nodes").await;
-    store.answers("--read", Answer::No, "no restore point").await;
-    store.node.ran_without_backup = false;
     store.config.copy = false;
     store.answers("", Answer::Yes, "none").await;
 }

@@ -9,8 +9,6 @@ use tier::restore::{Lineage, address};
 pub(super) struct OwnNode {
     /// Whether the settings name data directories, and none of them has a log.
     pub(super) is_blank: bool,
-    /// Whether the node last started with the backup off.
-    pub(super) ran_without_backup: bool,
     /// `None` if the settings describe only the bucket.
     address: Option<String>,
 }
@@ -22,7 +20,6 @@ impl OwnNode {
         let config = ServerConfig::without_security(properties).ok();
         Self {
             is_blank: !directories.is_empty() && directories.iter().all(|path| has_no_log(path.trim())),
-            ran_without_backup: config.as_ref().is_some_and(crate::no_backup_file::exists),
             address: config.map(|config| {
                 let endpoints = config.listeners.advertised.iter().map(|listener| &listener.endpoint);
                 address(endpoints.map(|it| (it.host.as_str(), it.port)))
@@ -74,7 +71,6 @@ mod tests {
             });
         let node = OwnNode {
             is_blank: false,
-            ran_without_backup: false,
             address: Some("b:1".to_owned()),
         };
         assert_eq!(node.generation_among(&[&trial, &own]), Some("own"));

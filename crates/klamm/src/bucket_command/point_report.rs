@@ -131,8 +131,6 @@ impl PointReport {
             self.detail = "none: a running cluster makes restore points with klamm.bucket.copy=true".to_owned();
         } else if !is_wanted && is_unused && request.node.is_blank {
             self.detail = "none yet, so nothing can be restored: this node and the bucket are both empty".to_owned();
-        } else if !is_wanted && request.node.ran_without_backup {
-            self.detail = "none yet, so nothing can be restored: restart the nodes to turn the backup on".to_owned();
         } else {
             self.check.fail(
                 "the bucket has no restore point: check klamm.bucket.url, and `klamm cluster describe`. \

@@ -59,7 +59,6 @@ fn back_up(reader: &mut Reader) {
     }
     reader.run("mkdir empty");
     let check = "klamm bucket check /etc/klamm/server.properties --override klamm.bucket.url=file://$PWD/empty";
-    assert!(reader.run(check).contains("none yet"));
     reader.roll();
     assert!(
         reader
