@@ -17,7 +17,7 @@ const CLASS_KEYS: [(&str, &str); 4] = [
 const REPLACED: [&str; 2] = ["org.apache.kafka.common.metrics.", "org.apache.kafka.common.replica."];
 
 /// Why a node with these settings must not start. Each line names the field to change.
-pub(super) fn refusals(settings: &Properties, has_bucket: bool, has_jmx: bool) -> Vec<String> {
+pub(super) fn refusals(settings: &Properties, has_jmx: bool) -> Vec<String> {
     let mut lines = Vec::new();
     for (key, field) in CLASS_KEYS {
         for class in settings.get(key).unwrap_or_default().split(',').map(str::trim) {
@@ -36,14 +36,6 @@ pub(super) fn refusals(settings: &Properties, has_bucket: bool, has_jmx: bool) -
                 ));
             }
         }
-    }
-    if let Some(class) = settings
-        .get("remote.log.storage.manager.class.name")
-        .filter(|_| !has_bucket)
-    {
-        lines.push(format!(
-            "Klamm can't load the Java class {class}: remove spec.kafka.tieredStorage, or set klamm.bucket.url"
-        ));
     }
     if has_jmx {
         lines.push("Klamm has no JMX: remove spec.kafka.jmxOptions, and read /metrics on port 9404".to_owned());
@@ -69,15 +61,10 @@ mod tests {
                 "spec.kafka.config",
             ),
             ("client.quota.callback.class=a.B", false, "spec.kafka.quotas"),
-            (
-                "remote.log.storage.manager.class.name=a.B",
-                false,
-                "spec.kafka.tieredStorage",
-            ),
             ("metric.reporters=io.strimzi.kafka.metrics.A", false, "metricsConfig"),
             ("", true, "spec.kafka.jmxOptions"),
         ] {
-            let lines = refusals(&Properties::parse(settings), false, has_jmx);
+            let lines = refusals(&Properties::parse(settings), has_jmx);
             assert!(lines.len() == 1 && lines[0].contains(field), "{lines:?}");
         }
     }
@@ -87,6 +74,6 @@ mod tests {
         let settings = "metric.reporters=org.apache.kafka.common.metrics.JmxReporter\n\
             replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector\n\
             remote.log.storage.manager.class.name=a.B";
-        assert!(refusals(&Properties::parse(settings), true, false).is_empty());
+        assert!(refusals(&Properties::parse(settings), false).is_empty());
     }
 }

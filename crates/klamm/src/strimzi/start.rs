@@ -7,7 +7,7 @@ use super::{metadata_volume, plugins};
 /// Refuses settings that can't work.
 pub(crate) fn check(config: &config::ServerConfig) -> anyhow::Result<()> {
     let has_jmx = std::env::var_os("STRIMZI_JMX_ENABLED").is_some_and(|value| value == "true");
-    let refusals = plugins::refusals(config.defaults.file(), config.bucket.is_some(), has_jmx);
+    let refusals = plugins::refusals(config.defaults.file(), has_jmx);
     anyhow::ensure!(refusals.is_empty(), "{}", refusals.join("\n"));
     // A controller's TLS listener serves no client without a certificate (ADMIN-1), and neither does the agent.
     let (listeners, security) = (&config.listeners, &config.security);

@@ -170,8 +170,11 @@ impl BucketConfig {
         if is_needed {
             reader.errors.extend(inner.errors);
         } else {
-            // Release 0.2 started with any of Kafka's keys for tiered storage, so they can't refuse a start.
-            reader.doubtful(SYSTEM_ENABLE, format!("tiered storage stays off: {error}"));
+            reader.invalid(
+                SYSTEM_ENABLE,
+                "true",
+                format!("tiered storage needs a usable bucket: {error}"),
+            );
         }
         None
     }

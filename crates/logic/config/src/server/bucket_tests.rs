@@ -77,15 +77,17 @@ fn the_plugins_keys_name_the_bucket() {
 }
 
 #[test]
-fn kafkas_keys_alone_never_refuse_a_start() {
+fn tiered_storage_without_a_usable_bucket_refuses_the_start() {
     for line in [
         "rsm.config.storage.s3.bucket.name=",
         "rsm.config.storage.aws.secret.access.key=",
         "rsm.config.encryption.enabled=true",
     ] {
-        let (config, warnings) = read(AIVEN, line);
-        assert_eq!(config, Ok(None), "{line}");
-        assert!(warnings[0].to_string().contains("tiered storage stays off"));
+        let error = read(AIVEN, line).0.unwrap_err().to_string();
+        assert!(
+            error.contains("needs a usable bucket") && !error.contains("hush"),
+            "{error}"
+        );
         assert!(read(AIVEN, &format!("{line}\nklamm.bucket.copy=true")).0.is_err());
     }
 }

@@ -374,3 +374,11 @@ const KEYS: &[&str] = &[
     "inter.broker.listener.name",
     "nonsense",
 ];
+
+#[test]
+fn defaults_that_no_group_could_set_refuse_the_start() {
+    assert!(errors("group.share.heartbeat.interval.ms=100").contains("between 5000 and 15000"));
+    let short = "group.streams.min.session.timeout.ms=1\ngroup.streams.session.timeout.ms=5000";
+    assert!(errors(short).contains("above group.streams.heartbeat.interval.ms"));
+    with("group.share.min.heartbeat.interval.ms=100\ngroup.share.heartbeat.interval.ms=100").unwrap();
+}

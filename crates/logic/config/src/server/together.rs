@@ -26,7 +26,7 @@ impl ServerConfig {
         self.check_cordoned(reader);
         check_assignment_intervals(reader);
         check_protocols(reader);
-        warn_of_group_bounds(reader);
+        check_group_bounds(reader);
         if self.groups.min_session_timeout > self.groups.max_session_timeout {
             let given = reader.text("group.min.session.timeout.ms").unwrap_or_default();
             reader.invalid(
@@ -247,29 +247,24 @@ fn check_assignment_intervals(reader: &mut Reader<'_>) {
     }
 }
 
-/// Warns of defaults for share and streams groups that no group could set for itself. Kafka refuses to start with them.
-/// Here they take effect, because earlier releases started with them.
-fn warn_of_group_bounds(reader: &mut Reader<'_>) {
+/// Refuses defaults for share and streams groups that no group could set for itself, as Kafka does.
+fn check_group_bounds(reader: &mut Reader<'_>) {
     for row in group_keys().filter(|row| !row.name.starts_with("consumer.")) {
         let Some(key) = broker_key_of(row.name).filter(|key| !reader.is_wrong(key)) else {
             continue;
         };
         let bounds = bounds_of(row.name, |bound| reader.number(bound));
         if let Some(Err(expected)) = reader.number(key).map(|number| check_bounds(number, bounds)) {
-            reader.doubtful(
-                key,
-                format!("it {expected} by this broker's own limits for groups: adjust them"),
-            );
+            let expected = format!("{expected} by this broker's own limits for groups: adjust them");
+            reader.invalid(key, reader.text_or_empty(key), expected);
         }
     }
     for kind in ["share", "streams"] {
         let [session, heartbeat] =
             ["session.timeout", "heartbeat.interval"].map(|key| format!("group.{kind}.{key}.ms"));
-        if reader.long(&session) <= reader.long(&heartbeat) {
-            reader.doubtful(
-                &session,
-                format!("members will be removed between heartbeats: set it above {heartbeat}"),
-            );
+        if !reader.is_wrong(&session) && reader.long(&session) <= reader.long(&heartbeat) {
+            let expected = format!("must be above {heartbeat}, or members are removed between heartbeats");
+            reader.invalid(&session, reader.text_or_empty(&session), expected);
         }
     }
 }
