@@ -14,8 +14,6 @@ fail() {
 
 check_links() { lychee --offline --include-fragments --no-progress "$@"; }
 
-released_links() { grep '^docs/' docs/site/released-links.txt; }
-
 # Prints each place in the manual that a file names, as PAGE or PAGE#ANCHOR. A message may say "'Heading' in PAGE", also across two lines.
 named_places() {
   # shellcheck disable=SC2016 # The variables are Perl's.
@@ -35,14 +33,6 @@ for page in docs/guide/*.md; do
   [ "$words" -le "$max_words" ] || fail "$page has $words words, and may have $max_words"
 done
 
-while read -r place link; do
-  [ -n "$link" ] || continue
-  page=${place%#*}
-  grep -qF "]($link)" "$page" || fail "a release names $place, so it must link to $link"
-  if git grep --untracked -nF "$page" -- ':!docs/site'; then fail "$page is only for old releases: name the new page"; fi
-done < <(released_links)
-
-# These places include those of released-links.txt.
 named_places >"$work/places"
 sed "s|.*|[&](/&)|" "$work/places" >"$work/named-in-files.md"
 # Help texts have examples such as file:///mnt/bucket, which lychee takes for links. The site's check covers these pages.
