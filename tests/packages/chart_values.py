@@ -234,7 +234,6 @@ class ValuesTest(unittest.TestCase):
         self.assertEqual(first(closed, "NetworkPolicy")["spec"]["ingress"], [inner])
 
     def test_clients_reach_the_schema_registry(self) -> None:
-        # `helm upgrade --reuse-values` from 0.3 lacks the part.
         self.assertNotRegex(json.dumps(render("shop", "schemaRegistry=null")), r"\b8081\b")
         manifests = render("shop", "schemaRegistry.enabled=true", files=SECURE)
         self.assertIn("klamm.schema.registry.listener=https://:8081", json.dumps(of_kind(manifests, "ConfigMap")))

@@ -49,11 +49,11 @@ stays() { [ "$(installed "$1" "$2")" = "$2" ]; }
 # has_line FILE PATTERN: whether the installed key has such a line, or no value.
 has_line() { [ ! -s "/installed/$1" ] || grep -qx -e "$2" "/installed/$1"; }
 
-# installed_count GROUP DEFAULT: counts the texts in the JSON list `pods`, which the chart of 0.3 lacks.
+# installed_count GROUP: counts the texts in the JSON list `pods`.
 installed_count() {
   local quotes
   quotes=$(installed "$1/pods" | tr -cd '"')
-  echo $((${#quotes} ? ${#quotes} / 2 : $2))
+  echo $((${#quotes} / 2))
 }
 
 # is_installed GROUP INDEX HOST: DNS lacks a pending pod, but shows those that `kubectl scale` has added.
@@ -112,19 +112,6 @@ check_login() {
     needs_full_restart "with $1, a new pod couldn't log in to the running nodes"
 }
 
-# check_unmarked_users KEPT: charts before 0.5 didn't mark their users, so the provisioning job would leave a removed one. Takes a list with commas.
-check_unmarked_users() {
-  local user listed former
-  [ ! -s /installed/facts/name ] || return 0
-  former=$(installed controller/scram-users)
-  for user in ${former//,/ }; do
-    [[ ,$1, != *",$user,"* ]] || continue
-    if ! listed=$(klamm user list --output json) || [[ $listed == *"\"$user\""* ]]; then
-      refuse "the removed user $user could still log in. Run \`klamm user delete $user\` first, or keep the user until the next upgrade."
-    fi
-  done
-}
-
 # check_cluster_id ID: passes if the cluster doesn't answer, because the upgrade may correct a wrong id.
 check_cluster_id() {
   local pattern='Cluster: +([[:graph:]]+)'
@@ -132,8 +119,3 @@ check_cluster_id() {
     refuse "clusterId must be ${BASH_REMATCH[1]}, as on the volumes."
   fi
 }
-
-if [[ $(klamm server --help) != *--check* ]]; then
-  echo "Nothing is checked, because the image is older than 0.4."
-  exit 0
-fi

@@ -25,8 +25,7 @@ remove_user() {
   fi
 }
 
-# remove_users KEPT FORMER: deletes the chart's users, except those in KEPT. FORMER has users of older charts, which set no mark.
-# Both are lists with commas.
+# remove_users KEPT: deletes the chart's users, except those in KEPT, a list with commas.
 remove_users() {
   local listed name pattern='"name": *"([[:alnum:]_.@+/-]+)",([^]]*)(.*)' mark="\"iterations\": *${iterations}[^0-9]"
   listed=$(klamm user list --output json) || return
@@ -34,7 +33,7 @@ remove_users() {
     name=${BASH_REMATCH[1]} listed=${BASH_REMATCH[3]}
     if [[ ,$1, == *",$name,"* ]]; then
       continue
-    elif [[ ,$2, == *",$name,"* || ${BASH_REMATCH[2]} =~ $mark ]]; then
+    elif [[ ${BASH_REMATCH[2]} =~ $mark ]]; then
       remove_user "$name" || return
     else
       echo "The user $name stays, because the chart doesn't manage it."

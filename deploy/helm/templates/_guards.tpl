@@ -38,7 +38,7 @@ has_line controller/server.properties '.*\.svc\.{{ $values.clusterDomain }}:.*' 
   refuse "DNS doesn't know this clusterDomain."
 {{- range $group := list "controller" "broker" }}
 {{- $nodes := index $values $group }}
-old_counts[{{ $group }}]=$(installed_count {{ $group }} {{ get $state.oldCounts $group | int }})
+old_counts[{{ $group }}]=$(installed_count {{ $group }})
 has_line {{ $group }}/start.sh '.*node\.id=\$(({{ int $nodes.minId }} .*' || refuse "{{ $group }}.minId must stay, because each volume belongs to its node's id."
 {{- if int $nodes.replicaCount }}
 hosts[{{ $group }}]="{{ range until (int $nodes.replicaCount) }} {{ $facts.name }}-{{ $group }}-{{ . }}.{{ include "klamm.domain" (list $root $group) }}{{ end }}"
@@ -55,10 +55,7 @@ check_volumes {{ $group }} {{ get $facts (print $group "-volumes") | squote }} {
 {{- end }}
 {{- end }}
 {{- if $isRolling }}{{ include "klamm.rollingGuards" . }}{{ end }}
-
-{{- /* The chart of 0.3 has only the headless names. */}}
-{{- $headless := set (omit $root "Klamm") "Klamm" (dict "secured" $state.secured "usesPodServices" false) }}
-export KLAMM_BOOTSTRAP=$(installed controller/bootstrap {{ include "klamm.adminBootstrap" $headless }})
+export KLAMM_BOOTSTRAP=$(installed controller/bootstrap {{ include "klamm.adminBootstrap" $root }})
 {{- if $state.secured }}
 export KLAMM_COMMAND_CONFIG=/shared/client.properties
 {{- end }}
@@ -87,9 +84,6 @@ has_line controller/server.properties process.roles=controller ||
 {{- end }}
 {{- with $values.clusterId | default ($values.kraft).clusterId }}
 has_line controller/server.properties 'cluster.id={{ . }}' || check_cluster_id {{ squote . }}
-{{- end }}
-{{- if not $state.installed }}
-check_unmarked_users '{{ join "," $state.scramUsers }}{{ range $state.logins }},{{ .user }}{{ end }}'
 {{- end }}
 {{- if not (or $values.controller.controllerOnly $values.upgradeCheck.allowUnreadyPods) }}
 check_one_group "${restarting[@]}"

@@ -9,12 +9,10 @@
 {{- if $.Values.schemaRegistry.enabled }}{{ $ports = append $ports (int $.Values.schemaRegistry.port) }}{{ end }}
 {{- /* A pod listens on its old ports until it restarts. */}}
 {{- range ($old.spec).ports }}{{ $ports = append $ports (int .port) }}{{ end }}
-{{- /* A rollback to the chart of 0.3 must not delete an address that running pods advertise. */}}
-{{- $isFromOldChart := or (and $.Klamm.installed (not $.Klamm.installed.checksum)) (dig "metadata" "annotations" "helm.sh/resource-policy" "" $old) }}
 ---
 apiVersion: v1
 kind: Service
-{{ include "klamm.metadata" (dict "root" $ "name" $pod "annotations" (and $isFromOldChart (dict "helm.sh/resource-policy" "keep"))) }}
+{{ include "klamm.metadata" (dict "root" $ "name" $pod) }}
 spec:
   # The nodes must find each other before they are ready, and while they stop.
   publishNotReadyAddresses: true

@@ -81,7 +81,7 @@ spec:
               {{- if $hasScram }}
               {{- .Files.Get "files/users.sh" | nindent 14 }}
               iterations={{ $state.scramIterations }} mechanisms='{{ if $state.hasUsers }}{{ join "," $state.scramMechanisms }}{{ end }}'
-              retry remove_users '{{ join "," $state.scramUsers }}{{ range $state.logins }},{{ .user }}{{ end }}' {{ squote $former }}
+              retry remove_users '{{ join "," $state.scramUsers }}{{ range $state.logins }},{{ .user }}{{ end }}'
               {{- end }}
               {{- if $returning }}
               add_voter() {
