@@ -246,9 +246,9 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the backup is stale, because the cluster makes no restore points"
           action: "Run `klamm cluster describe`. The log of the broker with the lowest id has the cause."
-      # A large backup may never be read to its end, so progress is enough. Release 0.4 has only the first of the two ages.
+      # A large backup may never be read to its end, so progress is enough.
       - alert: KlammRestorePointUnread
-        expr: max by (job) (klamm_bucket_drill_interval_seconds) unless min by (job) (klamm_bucket_drill_point_age_seconds - klamm_bucket_drill_interval_seconds) < 86400 unless min by (job) (klamm_bucket_drill_progress_age_seconds - klamm_bucket_drill_interval_seconds) < 86400
+        expr: max by (job) (klamm_bucket_drill_interval_seconds) unless min by (job) (klamm_bucket_drill_progress_age_seconds - klamm_bucket_drill_interval_seconds) < 86400
         for: 7d
         labels:
           severity: warning

@@ -43,8 +43,6 @@ tests:
       - {series: 'klamm_bucket_drill_progress_age_seconds{job="stuck"}', values: 200000+300x2016}
       - {series: 'klamm_bucket_drill_interval_seconds{job="large"}', values: 86400x2016}
       - {series: 'klamm_bucket_drill_progress_age_seconds{job="large"}', values: 60x2016}
-      - {series: 'klamm_bucket_drill_interval_seconds{job="release-0.4"}', values: 86400x2016}
-      - {series: 'klamm_bucket_drill_point_age_seconds{job="release-0.4"}', values: 60x2016}
     promql_expr_test:
       - {expr: *firing, eval_time: 6d}
       - expr: *firing
