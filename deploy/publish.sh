@@ -18,7 +18,7 @@ trap 'rm -rf "$work"' EXIT
 # needs VARIABLE..: ends the target if one is empty.
 needs() {
   for name; do
-    [ -n "${!name:-}" ] || { echo "${GITHUB_ACTIONS:+::notice::}skipped $target: $name isn't set. See CONTRIBUTING.md." && exit; }
+    [ -n "${!name:-}" ] || { echo "${GITHUB_ACTIONS:+::notice::}skipped $target: $name isn't set. See docs/releasing.md." && exit; }
   done
 }
 

@@ -37,7 +37,7 @@ named_places >"$work/places"
 sed "s|.*|[&](/&)|" "$work/places" >"$work/named-in-files.md"
 # Help texts have examples such as file:///mnt/bucket, which lychee takes for links. The site's check covers these pages.
 check_links --root-dir "$PWD" --exclude-path 'reference/(commands|configuration)\.md' \
-  ./*.md examples/README.md 'docs/**/*.md' "$work/named-in-files.md" || fail 'dead links in the repository'
+  ./*.md examples/README.md tests/README.md 'docs/**/*.md' "$work/named-in-files.md" || fail 'dead links in the repository'
 
 bash docs/site/build.sh "$work" >/dev/null
 sed '/SUMMARY/d; s|\.md|.html|g' "$work/named-in-files.md" >"$work/named-on-site.md"
