@@ -153,7 +153,7 @@ impl SharePartition {
             self.apply(&offsets, kind, now);
         }
         self.window.tidy();
-        Ok(self.write_progress().filter(|_| !only_renews))
+        Ok(self.write_progress().filter(|_| !only_renews || !self.is_lock_stored()))
     }
 
     fn check_in_window(&self, batch: &AckBatch<'_>) -> Result<(), AckRefusal> {
@@ -202,7 +202,7 @@ impl SharePartition {
             AckType::Renew => {
                 totals.renewed += range.records();
                 if let State::Acquired { until, .. } = &mut range.state {
-                    *until = now.plus_ms(rules.lock_ms);
+                    *until = now.plus_ms(rules.lock_ms).max(*until);
                 }
             }
         });

@@ -23,10 +23,15 @@ impl SharePartition {
         self.rules.is_ordered
     }
 
-    /// The next offset for [`Self::on_read`]. `None` if the window is full, or if a write must be committed first.
+    /// The next offset for [`Self::on_read`]. `None` if the window is full, or if a write or the handover must end first.
     #[must_use]
     pub fn unread(&self) -> Option<Offset> {
-        let mut next = self.order.read_end.max(self.stored_start).max(self.log_start);
+        let mut next = self.order.read_end.max(self.stored_start);
+        match self.handover {
+            Some(handover) if handover.lacks_key => return None,
+            Some(_) => {}
+            None => next = next.max(self.log_start),
+        }
         // A record can end before its key is read: by the dead letter that an earlier leader has left (ORD-1).
         if next < self.window.start() || count(self.order.records.len()) >= self.rules.window {
             return None;
@@ -34,7 +39,7 @@ impl SharePartition {
         while let Some(range) = self.window.at(next).filter(|range| range.is_finished()) {
             next = (range.durability == Durability::Stored).then_some(range.offsets.end)?;
         }
-        Some(next)
+        (next >= self.log_start).then_some(next)
     }
 
     /// Takes the key hashes of records from [`Self::unread`] on, while the window has room. `records` must be all
@@ -55,6 +60,8 @@ impl SharePartition {
                     has_expired: false,
                 };
                 self.order.push(next, record, &self.window, &self.rules);
+            } else if let Some(handover) = self.handover.as_mut().filter(|handover| next < handover.end) {
+                handover.lacks_key = true;
             } else {
                 self.order.read_end = records
                     .peek()
@@ -80,7 +87,7 @@ impl SharePartition {
     /// Whether a member that holds nothing would get a record.
     #[must_use]
     pub fn has_heads(&self) -> bool {
-        self.order.ready.last().max(self.order.suspects.last()) >= Some(&self.handover_end())
+        self.is_lock_stored() && self.order.ready.last().max(self.order.suspects.last()) >= Some(&self.handover_end())
     }
 
     /// The number of records that the member holds.
@@ -99,7 +106,7 @@ impl SharePartition {
     #[must_use]
     pub fn heads(&self, request: &AcquireRequest<'_>, sessions: usize) -> Vec<Offset> {
         let most = request.max_records.min(self.share_left(request.member, sessions));
-        let Ok(most @ 1..) = usize::try_from(most) else {
+        let (Ok(most @ 1..), true) = (usize::try_from(most), self.is_lock_stored()) else {
             return Vec::new();
         };
         let (order, from) = (&self.order, self.handover_end());

@@ -27,11 +27,17 @@ pub struct ShareRules {
     pub retry_delay_max_ms: i64,
     /// Whether the records of each key are delivered one at a time, in order (`klamm.share.order`).
     pub is_ordered: bool,
-    /// With the order, how long records wait that a member may still hold (`klamm.share.order.handover.ms`).
-    pub handover_ms: i64,
+    /// With the order, how long records wait that a member may still hold (`klamm.share.order.handover.ms`), if it is set.
+    pub handover_ms: Option<i64>,
 }
 
 impl ShareRules {
+    /// The length of a handover, if members may have locks of up to `granted_ms`.
+    #[must_use]
+    pub fn pause_ms(&self, granted_ms: i64) -> i64 {
+        self.handover_ms.unwrap_or(self.lock_ms.max(granted_ms))
+    }
+
     /// How long a record waits that was returned after this number of deliveries.
     pub(crate) fn retry_delay_after(&self, deliveries: i16) -> i64 {
         let steps = match i64::from(deliveries) - i64::from(self.delivery_limit) {

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use types::{Offset, TimestampMs};
 
-use crate::handover::Handover;
+use crate::handover::{Handover, LongestLock};
 use crate::key_order::KeyOrder;
 use crate::range::{DeadLetterCause, Durability, InFlight, RecordState, State};
 use crate::rules::ShareRules;
@@ -20,6 +20,7 @@ pub struct SharePartition {
     pub(crate) window: Window,
     pub(crate) order: KeyOrder,
     pub(crate) handover: Option<Handover>,
+    pub(crate) longest_lock: LongestLock,
     /// The start offset of the last write that is committed.
     pub(crate) stored_start: Offset,
     /// The start offset of the write in flight.
@@ -69,6 +70,9 @@ impl SharePartition {
             is_ordered: self.rules.is_ordered,
             ..rules
         };
+        if self.is_ordered() {
+            self.longest_lock.wanted_ms = self.longest_lock.wanted_ms.max(rules.lock_ms);
+        }
         if has_new_limit {
             self.order
                 .refresh(&(self.window.start()..self.window.end()), &self.window, &self.rules);
@@ -206,6 +210,7 @@ impl SharePartition {
 
     /// Archives the available ones of these offsets, because there is nothing to deliver at them. Returns their number.
     pub(crate) fn archive_absent(&mut self, offsets: &Range<Offset>) -> u64 {
+        let offsets = &(offsets.start.max(self.handover_end())..offsets.end);
         let mut archived = 0;
         self.window.change(offsets, |range| {
             if range.record_state() == RecordState::Available {

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use types::{Offset, TimestampMs};
 
+use crate::handover::LongestLock;
 use crate::key_order::KeyOrder;
 use crate::range::{DeadLetterCause, Durability, InFlight, RecordState, State};
 use crate::rules::ShareRules;
@@ -58,7 +59,7 @@ pub enum WriteProgress {
 
 impl SharePartition {
     /// Loads a share-partition. The offsets between the stored batches were acquired and never finished, or never
-    /// acquired. They are available (SHR-1).
+    /// acquired. They are available (SHR-1). With the order, the stored state must have the lock of `rules` (ORD-2).
     #[must_use]
     pub fn load(start_offset: Offset, batches: &[StateBatch], rules: ShareRules) -> Self {
         let mut window = Window::new(start_offset);
@@ -84,6 +85,7 @@ impl SharePartition {
             window,
             order: KeyOrder::default(),
             handover: None,
+            longest_lock: LongestLock::stored(rules.lock_ms),
             writing: None,
             writing_batches: Vec::new(),
             log_start: Offset::ZERO,
@@ -107,7 +109,8 @@ impl SharePartition {
     #[must_use]
     pub fn write_progress(&self) -> Option<WriteProgress> {
         let written_start = self.writing.unwrap_or(self.stored_start);
-        if written_start != self.window.start() || self.window.unwritten().next().is_some() {
+        let has_longer_lock = self.longest_lock.wanted_ms > self.longest_lock.written_ms;
+        if has_longer_lock || written_start != self.window.start() || self.window.unwritten().next().is_some() {
             Some(WriteProgress::Next)
         } else {
             self.writing.map(|_| WriteProgress::InFlight)
@@ -128,6 +131,7 @@ impl SharePartition {
             return None;
         }
         self.writing = Some(self.window.start());
+        self.longest_lock.written_ms = self.longest_lock.wanted_ms;
         let mut batches: Vec<StateBatch> = Vec::new();
         for offsets in offsets_of(self.window.unwritten()) {
             self.window.change(&offsets, |range| {
@@ -160,12 +164,14 @@ impl SharePartition {
     /// The write in flight is committed.
     pub fn on_write_committed(&mut self) {
         self.stored_start = self.writing.unwrap_or(self.stored_start);
+        self.longest_lock.stored_ms = self.longest_lock.written_ms;
         self.free_keys();
         self.end_write(Durability::Stored);
     }
 
     /// The write in flight may or may not be stored. Its changes go into the next write.
     pub fn on_write_failed(&mut self) {
+        self.longest_lock.written_ms = self.longest_lock.stored_ms;
         self.end_write(Durability::Unwritten);
     }
 

@@ -4,7 +4,7 @@
 //! ends early when the tenure before it is closed (`coordinator::share_state::Tenures`).
 //!
 //! - TENURE-1: a tenure's number is stored before its first delivery. So no earlier proof applies to it. Once a state
-//!   has numbers, that also holds without the order.
+//!   has numbers, that also holds without the order. The lengths of its own and the earlier locks are stored with it.
 //! - TENURE-2: a tenure is closed only when it has ended, no member holds a record of it, and its own pause is over or
 //!   needless. One without the order is never closed, because a broken connection ends its locks.
 //! - TENURE-3: a leader that knows that it is deposed delivers nothing and renews no lock.
@@ -18,7 +18,7 @@
 
 use std::time::Duration;
 
-use coordinator::share_state::ShareState;
+use coordinator::share_state::{ShareState, Tenures};
 use tokio::time::sleep;
 use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
@@ -42,6 +42,10 @@ pub(super) struct Tenure {
     is_proven: bool,
     /// The records below this offset pause.
     pub(super) pause_below: Option<Offset>,
+    /// The group's lock when the tenure began.
+    pub(super) lock_ms: i64,
+    /// The longest lock that a member may have from an earlier tenure.
+    pub(super) earlier_lock_ms: i64,
 }
 
 impl LedPartition {
@@ -67,6 +71,8 @@ impl LedPartition {
             previous: tenures.opened,
             is_proven,
             pause_below: pause.transpose()?.map(|end| end.end_offset),
+            lock_ms: self.lock().settings.rules.lock_ms,
+            earlier_lock_ms: if is_proven { 0 } else { tenures.longest_lock_ms() },
         })
     }
 
@@ -79,7 +85,7 @@ impl LedPartition {
             batches: Vec::new(),
             ..*stored
         };
-        write.marks.tenures.opened = tenure.number;
+        write.marks.tenures = tenure.opening();
         self.services.state.write(&self.key, write).await
     }
 
@@ -134,7 +140,8 @@ impl LedPartition {
         }
         // Only its leader knows the epoch with which the state of a mirrored log is written.
         let is_mirrored = || self.services.state.marks(&self.key, None).changed_in_mirror.is_some();
-        if !self.is_ordered || state.tenure.number == 0 || state.settings.rules.handover_ms <= 0 || is_mirrored() {
+        if !self.is_ordered || state.tenure.number == 0 || state.settings.rules.handover_ms == Some(0) || is_mirrored()
+        {
             return self.end(state, Ending::Unloaded);
         }
         (state.is_draining, state.quiet_until) = (true, Some(self.services.now().plus_ms(QUIET_MS)));
@@ -153,6 +160,15 @@ impl LedPartition {
 }
 
 impl Tenure {
+    fn opening(&self) -> Tenures {
+        Tenures {
+            opened: self.number,
+            closed: 0,
+            lock_ms: self.lock_ms,
+            earlier_lock_ms: self.earlier_lock_ms,
+        }
+    }
+
     /// Whether an earlier try of the same load has stored this tenure's number, and has missed the answer.
     pub(super) fn is_opened_in(&self, stored: &ShareState) -> bool {
         self.number > 0 && self.number == stored.marks.tenures.opened
@@ -160,6 +176,23 @@ impl Tenure {
 }
 
 impl LedState {
+    /// What the next write says about the locks that members may have. Without the order, it says nothing.
+    pub(super) fn tenures(&self) -> Tenures {
+        let Some(share) = self
+            .share
+            .as_ref()
+            .filter(|it| it.is_ordered() && self.tenure.number > 0)
+        else {
+            return Tenures::default();
+        };
+        let mut tenures = self.tenure.opening();
+        tenures.lock_ms = share.longest_lock_ms();
+        if !share.is_handing_over() {
+            tenures.earlier_lock_ms = 0;
+        }
+        tenures
+    }
+
     /// Whether a draining share-partition has nothing left to wait for.
     pub(super) fn is_drained(&self, now: TimestampMs) -> bool {
         self.is_draining

@@ -236,6 +236,7 @@ impl LedPartition {
             self.check_replica(&mut state);
         }
         if old != settings {
+            self.prompt_if_needed(&mut state);
             self.wake_if_ready(&mut state);
         }
     }
@@ -272,10 +273,14 @@ impl LedPartition {
         if state.ending.is_some() {
             return;
         }
-        let (mut share, now) = (load(state.settings.rules), self.services.now());
+        // The lock may have been lengthened since the tenure has stored it.
+        let mut stored_rules = state.settings.rules;
+        stored_rules.lock_ms = tenure.lock_ms;
+        let (mut share, now) = (load(stored_rules), self.services.now());
+        share.set_rules(state.settings.rules);
         share.restart_delays(now);
         if let Some(end) = tenure.pause_below {
-            share.begin_handover(end, now);
+            share.begin_handover(end, tenure.earlier_lock_ms, now);
         }
         (state.share, state.tenure) = (Some(share), tenure);
         state.waiters.wake_all();

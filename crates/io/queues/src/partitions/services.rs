@@ -75,7 +75,7 @@ impl Services {
                 retry_delay_ms: millis(settings.retry_delay),
                 retry_delay_max_ms: millis(settings.retry_delay_max),
                 is_ordered: settings.is_ordered,
-                handover_ms: millis(settings.handover),
+                handover_ms: settings.handover.map(millis),
             },
             isolation: if settings.read_committed {
                 IsolationLevel::ReadCommitted

@@ -165,7 +165,7 @@ impl SharePartitions {
     pub async fn drain(&self) {
         self.services.stopping.send_replace(true);
         let ordered = self.loaded.all().into_iter().filter(|led| led.is_ordered);
-        let pause_ms = ordered.map(|led| led.lock().settings.rules.handover_ms).max();
+        let pause_ms = ordered.map(|led| led.lock().settings.rules.pause_ms(0)).max();
         let wait = Duration::from_millis(pause_ms.unwrap_or(0).unsigned_abs() / 10).min(DRAIN_MAX);
         if !wait.is_zero() && timeout(wait, self.services.stopping.closed()).await.is_err() {
             tracing::info!(

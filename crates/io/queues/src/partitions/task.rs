@@ -9,7 +9,7 @@ use std::pin::pin;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use coordinator::share_state::{ShareState, StateBatch};
+use coordinator::share_state::{ShareState, StateBatch, StateMarks, Tenures};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -149,7 +149,7 @@ impl<'a> Task<'a> {
             && let Some(write) = state.serving()?.begin_write()
         {
             state.for_write_in_flight = std::mem::take(&mut state.for_next_write);
-            self.calls.push(self.write(write, state.leader_epoch));
+            self.calls.push(self.write(write, state.leader_epoch, state.tenures()));
         }
         if !state.is_draining {
             for letter in state.serving()?.take_dead_letters() {
@@ -215,7 +215,7 @@ impl<'a> Task<'a> {
         }));
     }
 
-    fn write(&self, write: StoredState, led_in: LeaderEpoch) -> BoxFuture<'a, Outcome> {
+    fn write(&self, write: StoredState, led_in: LeaderEpoch, tenures: Tenures) -> BoxFuture<'a, Outcome> {
         let led = self.led;
         let batches = write.batches.iter().map(|batch| StateBatch {
             first_offset: batch.first,
@@ -232,7 +232,10 @@ impl<'a> Task<'a> {
             start_offset: write.start_offset,
             delivery_complete_count: write.delivery_complete_count,
             batches: batches.collect(),
-            marks: led.services.state.marks(&led.key, Some(log_epoch)),
+            marks: StateMarks {
+                tenures,
+                ..led.services.state.marks(&led.key, Some(log_epoch))
+            },
         };
         Box::pin(async move {
             let written = led.services.state.write(&led.key, write).await;

@@ -93,6 +93,8 @@ fn marks_to_message(marks: StateMarks) -> Option<ShareMarks> {
         changed_in_mirror: marks.changed_in_mirror.map(|start| start.0),
         opened_tenure: marks.tenures.opened,
         closed_tenure: marks.tenures.closed,
+        lock_ms: marks.tenures.lock_ms,
+        earlier_lock_ms: marks.tenures.earlier_lock_ms,
     })
 }
 
@@ -104,6 +106,8 @@ fn marks_from_message(marks: Option<ShareMarks>) -> StateMarks {
         tenures: Tenures {
             opened: marks.opened_tenure,
             closed: marks.closed_tenure,
+            lock_ms: marks.lock_ms,
+            earlier_lock_ms: marks.earlier_lock_ms,
         },
     }
 }

@@ -60,8 +60,8 @@ pub struct ShareGroupSettings {
     pub retry_delay_max: Duration,
     /// Whether the records of each key are delivered one at a time, in order.
     pub is_ordered: bool,
-    /// With the order, how long records wait that a member may still hold.
-    pub handover: Duration,
+    /// With the order, how long records wait that a member may still hold. `None`: until its lock has ended.
+    pub handover: Option<Duration>,
     /// The destination of records that were rejected or reached the delivery limit, if the group has one.
     pub dead_letters: Option<DeadLetterSettings>,
 }
@@ -118,7 +118,6 @@ impl ShareConfig {
         let (usual, bounds) = (&self.group_defaults, &self.group_bounds);
         let time = |key, usual| layers.milliseconds(key, bounds).unwrap_or(usual);
         let reset = layers.text("share.auto.offset.reset").and_then(ShareOffsetReset::parse);
-        let record_lock_duration = time("share.record.lock.duration.ms", usual.record_lock_duration);
         let assignment_interval = layers.milliseconds_of_broker(ASSIGNMENT_INTERVAL);
         let delivery_limit = layers.number("share.delivery.count.limit", bounds);
         ShareGroupSettings {
@@ -128,7 +127,7 @@ impl ShareConfig {
                 "share.assignment.interval.ms",
                 assignment_interval.unwrap_or(usual.assignment_interval),
             ),
-            record_lock_duration,
+            record_lock_duration: time("share.record.lock.duration.ms", usual.record_lock_duration),
             delivery_count_limit: delivery_limit.unwrap_or(usual.delivery_count_limit),
             is_delivery_limit_set: delivery_limit.is_some() || usual.is_delivery_limit_set,
             max_record_locks: layers
@@ -142,7 +141,7 @@ impl ShareConfig {
             retry_delay: time("klamm.share.retry.delay.ms", usual.retry_delay),
             retry_delay_max: time("klamm.share.retry.delay.max.ms", usual.retry_delay_max),
             is_ordered: layers.text("klamm.share.order") == Some("key"),
-            handover: time("klamm.share.order.handover.ms", record_lock_duration),
+            handover: layers.milliseconds("klamm.share.order.handover.ms", bounds),
             dead_letters: self.dead_letters(layers),
         }
     }
@@ -179,7 +178,7 @@ impl ShareGroupSettings {
             retry_delay: Duration::ZERO,
             retry_delay_max: RETRY_DELAY_MAX,
             is_ordered: false,
-            handover: reader.milliseconds("group.share.record.lock.duration.ms"),
+            handover: None,
             dead_letters: None,
         }
     }
@@ -279,7 +278,6 @@ mod tests {
             delivery_count_limit: 7,
             is_delivery_limit_set: true,
             record_lock_duration: Duration::from_secs(40),
-            handover: Duration::from_secs(40),
             auto_offset_reset: ShareOffsetReset::Earliest,
             read_committed: true,
             renew_enabled: false,
@@ -292,7 +290,7 @@ mod tests {
     #[test]
     fn an_ordered_group_may_do_without_a_handover() {
         let ordered = settings("", ["klamm.share.order=key\nklamm.share.order.handover.ms=0", "", ""]);
-        assert_eq!((ordered.is_ordered, ordered.handover), (true, Duration::ZERO));
+        assert_eq!((ordered.is_ordered, ordered.handover), (true, Some(Duration::ZERO)));
     }
 
     #[test]

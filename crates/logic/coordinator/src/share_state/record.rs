@@ -16,6 +16,8 @@ const LOG_EPOCH_TAG: u32 = 10_000;
 const MIRROR_TAG: u32 = 10_001;
 const OPENED_TAG: u32 = 10_002;
 const CLOSED_TAG: u32 = 10_003;
+const LOCK_TAG: u32 = 10_004;
+const EARLIER_LOCK_TAG: u32 = 10_005;
 /// The size of an encoded state batch without tagged fields.
 const BATCH_BYTES: usize = 20;
 
@@ -193,6 +195,8 @@ fn read_end(reader: &mut Reader<'_>) -> Result<(Vec<StateBatch>, i32, StateMarks
         MIRROR_TAG => marks.changed_in_mirror = field.i64().ok().map(TimestampMs),
         OPENED_TAG => marks.tenures.opened = field.i64().unwrap_or(0),
         CLOSED_TAG => marks.tenures.closed = field.i64().unwrap_or(0),
+        LOCK_TAG => marks.tenures.lock_ms = field.i64().unwrap_or(0),
+        EARLIER_LOCK_TAG => marks.tenures.earlier_lock_ms = field.i64().unwrap_or(0),
         _ => {}
     })?;
     Ok((batches, complete_count?, marks))
@@ -219,8 +223,13 @@ fn write_end(writer: Writer, batches: &[StateBatch], complete_count: i32, marks:
     let mirror = marks
         .changed_in_mirror
         .map(|start| (MIRROR_TAG, Bytes::copy_from_slice(&start.0.to_be_bytes())));
-    let [opened, closed] = [(OPENED_TAG, marks.tenures.opened), (CLOSED_TAG, marks.tenures.closed)]
-        .map(|(tag, tenure)| (tenure != 0).then(|| (tag, Bytes::copy_from_slice(&tenure.to_be_bytes()))));
-    let tags: Vec<_> = [tag, log_epoch, mirror, opened, closed].into_iter().flatten().collect();
+    let tenures = [
+        (OPENED_TAG, marks.tenures.opened),
+        (CLOSED_TAG, marks.tenures.closed),
+        (LOCK_TAG, marks.tenures.lock_ms),
+        (EARLIER_LOCK_TAG, marks.tenures.earlier_lock_ms),
+    ]
+    .map(|(tag, value)| (value != 0).then(|| (tag, Bytes::copy_from_slice(&value.to_be_bytes()))));
+    let tags: Vec<_> = [tag, log_epoch, mirror].into_iter().chain(tenures).flatten().collect();
     writer.tags(&tags).finish()
 }

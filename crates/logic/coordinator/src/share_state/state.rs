@@ -82,16 +82,38 @@ pub struct StateMarks {
 }
 
 /// A tenure lasts from a leader's load of a state until it drops the state. Tenures get rising numbers, from the first
-/// one with an order of keys on. Before that, both fields are 0.
+/// one with an order of keys on. Before that, all fields are 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tenures {
     /// The last tenure that may have delivered a record.
     pub opened: i64,
     /// This tenure and all earlier ones deliver nothing any more, and no member holds a record of theirs (SST-5).
     pub closed: i64,
+    /// The longest lock that the tenure `opened` may have granted. Releases before 0.6 leave it at 0.
+    pub lock_ms: i64,
+    /// The longest lock of an earlier tenure that may still run. It falls to 0 when the pause of `opened` is over.
+    pub earlier_lock_ms: i64,
 }
 
 impl Tenures {
+    /// The longest lock that the next tenure must wait for.
+    #[must_use]
+    pub fn longest_lock_ms(self) -> i64 {
+        self.lock_ms.max(self.earlier_lock_ms)
+    }
+
+    /// The locks are those of the later tenure, which has taken the earlier one's over.
+    fn merge(&mut self, written: Self) {
+        let closed = self.closed.max(written.closed);
+        if written.opened > self.opened {
+            *self = written;
+        } else if written.opened == self.opened {
+            self.lock_ms = self.lock_ms.max(written.lock_ms);
+            self.earlier_lock_ms = self.earlier_lock_ms.min(written.earlier_lock_ms);
+        }
+        self.closed = closed;
+    }
+
     /// The next tenure's number. The leader epoch keeps it above the numbers that earlier leaders gave a deleted state.
     #[must_use]
     pub fn next_in(self, leader_epoch: LeaderEpoch) -> i64 {
@@ -103,8 +125,7 @@ impl StateMarks {
     pub(super) fn merge(&mut self, written: Self) {
         self.log_epoch = self.log_epoch.max(written.log_epoch);
         self.changed_in_mirror = written.changed_in_mirror.or(self.changed_in_mirror);
-        self.tenures.opened = self.tenures.opened.max(written.tenures.opened);
-        self.tenures.closed = self.tenures.closed.max(written.tenures.closed);
+        self.tenures.merge(written.tenures);
     }
 }
 

@@ -202,10 +202,40 @@ fn a_tenure_is_closed_also_late_and_neither_a_late_call_nor_a_reset_closes_the_n
         shell.ask(0, operation).unwrap();
         assert_eq!(
             shell.after_failover().unwrap().marks.tenures,
-            Tenures { opened, closed }
+            Tenures {
+                opened,
+                closed,
+                ..Tenures::default()
+            }
         );
     }
     assert_eq!(shell.ask(0, Close(4)), Err(ErrorCode::FencedStateEpoch));
+}
+
+#[test]
+fn no_late_write_shortens_the_lock_that_the_next_tenure_waits_for() {
+    let mut shell = Shell::in_use();
+    for (opened, lock_ms, earlier_lock_ms, longest_ms) in [
+        (1, 30, 0, 30),
+        (1, 60, 0, 60),
+        (1, 30, 0, 60),
+        (2, 15, 60, 60),
+        (1, 30, 0, 60),
+        (0, 0, 0, 60),
+        (2, 15, 0, 15),
+        (2, 15, 60, 15),
+    ] {
+        let mut write = state(0, 0, &[]);
+        write.marks.tenures = Tenures {
+            opened,
+            closed: 0,
+            lock_ms,
+            earlier_lock_ms,
+        };
+        shell.ask(0, Write(write)).unwrap();
+        let stored = shell.after_failover().unwrap().marks.tenures;
+        assert_eq!(stored.longest_lock_ms(), longest_ms);
+    }
 }
 
 #[test]

@@ -63,8 +63,9 @@ impl KeyedQueue {
 
     /// Another leader takes over, whose epoch begins at `end`.
     pub(super) fn fail_over(&mut self, end: Offset) {
+        let earlier_lock_ms = self.queue.share.longest_lock_ms();
         self.queue.reload();
         self.queue.share.restart_delays(self.queue.now);
-        self.queue.share.begin_handover(end, self.queue.now);
+        self.queue.share.begin_handover(end, earlier_lock_ms, self.queue.now);
     }
 }

@@ -4,8 +4,8 @@ use types::{Offset, TimestampMs};
 
 use super::keyed_queue::{KeyedQueue, ORDERED};
 use super::queue::{Queue, RULES, request};
-use crate::AckType::{Accept, Gap, Reject, Release};
-use crate::{AckRefusal, AcquireMode, RecordState, SharePartition, ShareRules};
+use crate::AckType::{Accept, Gap, Reject, Release, Renew};
+use crate::{AckRefusal, AcquireMode, RecordState, SharePartition, ShareRules, WriteProgress};
 
 const NOTHING: [i64; 0] = [];
 
@@ -184,17 +184,76 @@ fn a_new_leader_delays_only_the_keys_with_older_records() {
         let mut keyed = KeyedQueue::new(ORDERED, "aab");
         keyed.fail_over(Offset(1));
         assert!(!keyed.queue.share.is_at_rest());
-        keyed.queue.pass(ORDERED.handover_ms - 1);
+        keyed.queue.pass(ORDERED.lock_ms - 1);
         assert_eq!(keyed.poll("y", 9), [2]);
-        assert_eq!(keyed.queue.share.next_due(), Some(TimestampMs(ORDERED.handover_ms)));
+        assert_eq!(keyed.queue.share.next_due(), Some(TimestampMs(ORDERED.lock_ms)));
         end(&mut keyed.queue);
         assert_eq!(keyed.poll("y", 9), [0]);
     }
 }
 
 #[test]
+fn a_held_record_that_leaves_the_log_keeps_its_key_through_further_leaders() {
+    for (is_compacted, is_read_first) in [(true, false), (false, false), (false, true)] {
+        let mut keyed = KeyedQueue::new(ORDERED, "aa");
+        assert_eq!(keyed.poll("x", 9), [0]);
+        for _ in 0..2 {
+            keyed.fail_over(Offset(1));
+            if is_read_first && keyed.keys.contains_key(&Offset(0)) {
+                assert_eq!(keyed.poll("y", 9), NOTHING);
+            }
+            keyed.keys.remove(&Offset(0));
+            keyed.queue.share.on_log_start(Offset((!is_compacted).into()));
+            assert_eq!(keyed.poll("y", 9), NOTHING);
+            keyed.queue.write();
+            assert_eq!((keyed.poll("y", 9), keyed.queue.start()), (vec![], 0));
+        }
+        assert_eq!(keyed.queue.share.unread(), None);
+        keyed.queue.pass(ORDERED.lock_ms);
+        keyed.queue.share.on_log_start(Offset((!is_compacted).into()));
+        let before_write = keyed.poll("y", 9);
+        keyed.queue.write();
+        assert_eq!([before_write, keyed.poll("y", 9)].concat(), [1]);
+    }
+}
+
+#[test]
+fn a_shorter_lock_shortens_no_running_one() {
+    let events: [fn(&mut KeyedQueue); 3] = [
+        |keyed| keyed.queue.share.on_connection_lost("x", TimestampMs(0)),
+        |keyed| keyed.ack("x", 0, Renew),
+        |keyed| keyed.fail_over(Offset(1)),
+    ];
+    for event in events {
+        let mut keyed = KeyedQueue::new(ORDERED, "a");
+        assert_eq!(keyed.poll("x", 9), [0]);
+        keyed.queue.share.set_rules(ShareRules { lock_ms: 1, ..ORDERED });
+        event(&mut keyed);
+        assert_eq!(keyed.queue.share.next_due(), Some(TimestampMs(ORDERED.lock_ms)));
+    }
+}
+
+#[test]
+fn a_longer_lock_is_stored_before_it_is_granted() {
+    let (mut keyed, lock_ms) = (KeyedQueue::new(ORDERED, "ab"), 2 * ORDERED.lock_ms);
+    assert_eq!(keyed.poll("x", 1), [0]);
+    keyed.queue.share.set_rules(ShareRules { lock_ms, ..ORDERED });
+    keyed.queue.share.begin_write().unwrap();
+    keyed.queue.share.on_write_failed();
+    assert_eq!(keyed.poll("y", 9), NOTHING);
+    let renewed = keyed.queue.try_ack("x", 0..1, &[Renew as i8]);
+    assert_eq!(renewed, Ok(Some(WriteProgress::Next)));
+    keyed.queue.write();
+    assert_eq!(
+        (keyed.poll("y", 9), keyed.queue.share.longest_lock_ms()),
+        (vec![1], lock_ms)
+    );
+}
+
+#[test]
 fn a_broken_connection_keeps_its_locks_for_at_most_a_handover() {
     for (handover_ms, due) in [(0, None), (500, Some(500)), (90_000, Some(ORDERED.lock_ms))] {
+        let handover_ms = Some(handover_ms);
         let mut keyed = KeyedQueue::new(ShareRules { handover_ms, ..ORDERED }, "a");
         assert_eq!(keyed.poll("x", 9), [0]);
         keyed.queue.share.on_connection_lost("x", TimestampMs(0));

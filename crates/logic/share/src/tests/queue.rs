@@ -21,7 +21,7 @@ pub(super) const RULES: ShareRules = ShareRules {
     retry_delay_ms: 0,
     retry_delay_max_ms: 300_000,
     is_ordered: false,
-    handover_ms: 30_000,
+    handover_ms: None,
 };
 pub(super) const BATCH_BYTES: usize = 100;
 

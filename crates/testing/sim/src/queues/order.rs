@@ -4,7 +4,7 @@
 //! - (ORD-2) No two members hold a key at one time.
 //! - (ORD-4) A member gets the log's record with its timestamp, key and headers. `session` checks a response's form.
 //!
-//! A new leader can't know the key of a deleted record. So a record counts only until its deletion is asked for.
+//! A deleted record counts as finished for ORD-1. Its lock still counts for ORD-2.
 
 use std::collections::BTreeMap;
 
@@ -156,8 +156,5 @@ fn held_until_ms(story: &Story<'_>, tale: &Tale<'_>, delivery: &Delivery) -> u64
         }
     }
     let closed_ms = story.queue.closed_ms.get(&delivery.member).copied();
-    closed_ms
-        .into_iter()
-        .chain(story.deleted_ms(tale.offset))
-        .fold(until_ms, u64::min)
+    closed_ms.map_or(until_ms, |closed_ms| closed_ms.min(until_ms))
 }

@@ -90,6 +90,37 @@ async fn without_a_proof_only_new_keys_flow_and_a_leader_that_still_pauses_prove
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_key_of_a_deleted_record_waits_for_its_lock() {
+    let queue = Queue::ordered().await;
+    holder(&queue).await;
+    forget(&queue);
+    queue.interrupt_leadership().await;
+    queue.append(keyed("a")).await;
+    queue.replica().delete_records(Offset(3)).unwrap();
+    assert_eq!(next_delivery(&queue).await, (3, FULL));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_pause_lasts_for_the_longest_lock_that_may_still_run() {
+    let queue = Queue::ordered().await;
+    let mut holder = holder(&queue).await;
+    queue.set("share.record.lock.duration.ms", "60000").await;
+    holder.must(Renew, 0, 0).await;
+    queue.set("share.record.lock.duration.ms", "15000").await;
+    // This tenure ends during its pause.
+    forget(&queue);
+    assert_eq!(queue.member("early").fetch(9).await, []);
+    for (offset, pause) in [(0, 60), (1, 15)] {
+        forget(&queue);
+        assert_eq!(next_delivery(&queue).await, (offset, pause));
+        let mut next = queue.member("next");
+        next.epoch = 1;
+        next.must(Accept, offset, offset).await;
+        assert_eq!(next.fetch(9).await, [(offset + 1, offset + 1, 1)]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_late_proof_ends_the_pause() {
     let queue = Queue::ordered().await;
     holder(&queue).await;
@@ -160,7 +191,8 @@ async fn a_broker_that_stops_delivers_nothing_and_waits_briefly_for_its_members(
     holder.must(Accept, 0, 0).await;
     at_once(drain).await;
     assert_eq!(holder.fetch(9).await, []);
-    assert_eq!(tenures(&queue).await, Tenures { opened: 1, closed: 1 });
+    let Tenures { opened, closed, .. } = tenures(&queue).await;
+    assert_eq!((opened, closed), (1, 1));
     queue.move_leader(2).await;
     assert!(is_told_of_the_move(&queue, &mut holder).await);
 }
