@@ -81,6 +81,8 @@ impl Level {
     pub const COPIES: Self = Self(6);
     /// From this level on, group coordinators ask leaders for log start offsets.
     pub const LOG_STARTS: Self = Self(6);
+    /// `__consumer_offsets` has the partition count at which a group without commits began to read a topic.
+    pub const FIRST_VIEWS: Self = Self(6);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

@@ -1,6 +1,7 @@
 //! The records of an internal topic as flat objects, which are easier to read and to search than those of Kafka's tools.
 
-use coordinator::record::{SavedKey, SavedOffset};
+use coordinator::TopicView;
+use coordinator::record::{FirstViewKey, SavedKey, SavedOffset};
 
 use super::group_records::{record_text, version_of};
 use super::{decode_group_record, decode_share_state_record, decode_transaction_record};
@@ -58,6 +59,16 @@ impl InternalTopic {
                 )
                 .ok()
             }
+            Self::Groups if FirstViewKey::matches(key) => {
+                let FirstViewKey { group_id, topic } = FirstViewKey::decode(key).ok()?;
+                record_text(
+                    key,
+                    object("group", group_id).with("topic", topic.as_str()),
+                    value,
+                    first_view,
+                )
+                .ok()
+            }
             Self::Groups => decode_group_record(0, key, value).ok(),
             Self::Transactions => decode_transaction_record(0, key, value).ok(),
             Self::ShareState => decode_share_state_record(0, key, value).ok(),
@@ -73,6 +84,12 @@ fn saved_offset(value: &[u8]) -> anyhow::Result<Object> {
         .with("cause", copy.cause.name())
         .with("saveTimestamp", copy.saved_at.0)
         .with("expireTimestamp", copy.deadline.0))
+}
+
+/// Kafka's tools skip this record, too.
+fn first_view(value: &[u8]) -> anyhow::Result<Object> {
+    let view = TopicView::decode(value)?;
+    Ok(object("topicId", view.id.to_string()).with("firstPartitionCount", view.partitions))
 }
 
 /// The inner object of `{"version":"3","data":{…}}`.

@@ -55,6 +55,10 @@ impl ClusterView for ImageView {
         self.image.level() >= metadata::levels::Level::RECOVERY
     }
 
+    fn stores_first_views(&self) -> bool {
+        self.image.level() >= metadata::levels::Level::FIRST_VIEWS
+    }
+
     fn successor(&self, kept: TopicIdPartition) -> Option<Successor> {
         self.image.successor(kept.topic_id).map(|topic| Successor {
             name: topic.name.clone(),

@@ -93,6 +93,11 @@ pub trait ClusterView {
         false
     }
 
+    /// Whether the cluster's level has records for a group's first view of a topic.
+    fn stores_first_views(&self) -> bool {
+        true
+    }
+
     /// The partition that takes over the offsets of a kept one.
     fn successor(&self, _kept: TopicIdPartition) -> Option<Successor> {
         None

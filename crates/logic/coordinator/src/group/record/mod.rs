@@ -8,6 +8,7 @@
 //! - 10 to 15: share groups (KIP-932);
 //! - 17, and 19 to 23: streams groups (KIP-1071), whose formats are in [`crate::streams`];
 //! - 10000: a [`SavedOffset`], which only Klamm knows. It is [`RecordKey::Unknown`], as it is to Kafka's tools;
+//! - 10001: a [`FirstViewKey`], which also only Klamm knows;
 //! - others are skipped.
 //!
 //! A value starts with its own version. Like Kafka 4, Klamm writes offsets and classic groups as v3, and an offset with
@@ -15,6 +16,7 @@
 //! record's size.
 
 mod consumer_group;
+mod first_view;
 mod group_metadata;
 mod key;
 mod offset_commit;
@@ -26,6 +28,7 @@ pub use consumer_group::{
     Assignment, ClassicMember, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, MemberSubscription,
     ResolvedPattern, TargetEpoch, decode_target, encode_target,
 };
+pub use first_view::FirstViewKey;
 pub use group_metadata::{GroupMetadata, PersistedMember};
 pub(crate) use key::OffsetKey;
 pub use key::RecordKey;

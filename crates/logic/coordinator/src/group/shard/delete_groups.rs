@@ -53,6 +53,7 @@ impl GroupShard {
                 Some(group) => {
                     if deleted.insert(group_id.clone()) {
                         self.add_offset_tombstones(&group_id, &mut effects.records);
+                        effects.records.extend(self.forget_first_views(&group_id, |_| true));
                         effects.records.extend(group.tombstones());
                     }
                     ErrorCode::None

@@ -82,7 +82,6 @@ impl GroupShard {
     pub(super) fn forget_activity(&mut self, group_id: &str) {
         if !self.offsets.contains_key(group_id) {
             self.activities.remove(group_id);
-            self.first_views.remove(group_id);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! A group shard: the state of the groups of one partition of `__consumer_offsets`.
 //!
-//! Durable state (`metadata`, `offsets`, `pending_offsets`, `saved`, and all groups but the classic ones) changes only when the
+//! Durable state (`metadata`, `offsets`, `pending_offsets`, `saved`, `first_views`, and all groups but the classic ones) changes only when the
 //! partition's records are replayed. All other state is rebuilt from the durable state when another broker becomes the
 //! coordinator. Invariants, checked by `check_invariants`:
 //! - SHARD-1: a group's generation is never below the one in its last record.
@@ -171,7 +171,7 @@ impl GroupShard {
         if !self.is_armed_in_time(group_id, turn.now) {
             self.arm(group_id);
         }
-        if !self.groups.is_empty() {
+        if !self.groups.is_empty() || !self.first_views.is_empty() {
             self.schedule_expiry(turn.now);
         }
         turn.effects
@@ -256,6 +256,7 @@ impl GroupShard {
         self.metadata == other.metadata
             && self.offsets == other.offsets
             && self.pending_offsets == other.pending_offsets
+            && self.first_views == other.first_views
             && self.saved.groups == other.saved.groups
             && self.groups.same_durable_state(&other.groups)
     }

@@ -79,7 +79,6 @@ impl CoordinatorShard for GroupShard {
         for id in self.groups.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             self.restore_timers(now, &id, cluster);
         }
-        self.note_readers(cluster);
         self.settle("", turn)
     }
 

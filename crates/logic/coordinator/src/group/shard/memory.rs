@@ -41,11 +41,9 @@ impl GroupShard {
             entries += TOPIC_BYTES + offsets.len() * (OFFSET_BYTES + topic.as_str().len());
             entries += offsets.values().map(|offset| offset.metadata.len()).sum::<usize>();
         }
-        members += self
-            .first_views
-            .values()
-            .map(|topics| names_bytes(topics.keys()))
-            .sum::<usize>();
+        for (id, topics) in &self.first_views {
+            members += TOPIC_BYTES + id.len() + names_bytes(topics.keys());
+        }
         for id in self.pending_offsets.group_ids() {
             entries += self.pending_offsets.partitions_of(id).count() * 2 * OFFSET_BYTES;
         }

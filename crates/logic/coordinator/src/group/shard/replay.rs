@@ -10,7 +10,7 @@ use super::GroupShard;
 use crate::encoding::RecordError;
 use crate::group::classic::{ClassicGroup, GroupId};
 use crate::group::pending_offsets::ReadPartition;
-use crate::group::record::{CommittedOffset, GroupMetadata, OffsetKey, RecordKey, SavedKey};
+use crate::group::record::{CommittedOffset, FirstViewKey, GroupMetadata, OffsetKey, RecordKey, SavedKey};
 use crate::group::streams::StreamsGroup;
 use crate::{CoordinatorRecord, GroupState};
 
@@ -49,6 +49,7 @@ impl GroupShard {
             RecordKey::Share(key) => self.replay_share(&key, value)?,
             RecordKey::Streams(key) => self.replay_streams(key, value)?,
             RecordKey::Unknown { .. } if SavedKey::matches(key) => self.saved.replay(key, value)?,
+            RecordKey::Unknown { .. } if FirstViewKey::matches(key) => self.replay_first_view(key, value)?,
             RecordKey::Unknown { .. } => {}
             consumer => self.replay_consumer(consumer, value)?,
         }
@@ -86,9 +87,6 @@ impl GroupShard {
     }
 
     pub(super) fn set_offset(&mut self, group_id: GroupId, (topic, partition): ReadPartition, offset: CommittedOffset) {
-        if offset.first_count.is_some() {
-            self.forget_first_view(&group_id, &topic);
-        }
         let (topics, new) = (self.offsets.entry(group_id.clone()).or_default(), offset.offset);
         let old = topics.entry(topic.clone()).or_default().insert(partition, offset);
         let distance = old.map(|old| new.0.saturating_sub(old.offset.0));
@@ -106,7 +104,6 @@ impl GroupShard {
             activity.moved.remove(key);
         }
         let (topic, partition) = key;
-        self.forget_first_view(group_id, topic);
         if let Some(topics) = self.offsets.get_mut(group_id) {
             if let Some(partitions) = topics.get_mut(topic) {
                 partitions.remove(partition);

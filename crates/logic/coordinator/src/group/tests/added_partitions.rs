@@ -3,6 +3,7 @@
 use types::{LeaderEpoch, Offset, PartitionIndex, TopicName};
 
 use super::shell::{Shell, join};
+use crate::record::FirstViewKey;
 use crate::*;
 
 fn of_t(partitions: &[i32]) -> Vec<TopicPartitions> {
@@ -88,10 +89,10 @@ fn an_added_partition_starts_at_0_through_later_commits_and_failovers() {
 fn a_group_without_commits_starts_an_added_partition_at_0() {
     for has_failed_over in [false, true] {
         let mut shell = running();
+        shell.cluster.set("t", 3);
         if has_failed_over {
             shell.fail_over(shell.log.len());
         }
-        shell.cluster.set("t", 3);
         assert_eq!(starts(&mut shell), [-1, -1, 0]);
         commit(&mut shell, 0, 5);
         shell.fail_over(shell.log.len());
@@ -117,5 +118,35 @@ fn deleted_offsets_and_a_new_topic_of_the_same_name_follow_the_clients_reset() {
         shell.cluster.delete("t");
         shell.cluster.set("t", 5);
         assert_eq!(starts(&mut shell), [-1; 5]);
+    }
+}
+
+#[test]
+fn a_first_view_is_removed_once_it_is_not_needed() {
+    let ends: [fn(&mut Shell); 3] = [
+        |shell| commit(shell, 0, 5),
+        |shell| shell.cluster.delete("t"),
+        |shell| drop(shell.leave(&[("a", None)])),
+    ];
+    for end in ends {
+        let config = GroupConfig {
+            offsets_retention_check_interval_ms: 100,
+            ..GroupConfig::default()
+        };
+        let mut shell = Shell::stable(config, &["a"]);
+        shell.cluster.set("t", 2);
+        let views = |shell: &Shell| {
+            let records = shell.log.iter().filter(|record| FirstViewKey::matches(&record.key));
+            Vec::from_iter(records.map(|record| record.value.is_some()))
+        };
+        for _ in 0..2 {
+            starts(&mut shell);
+            shell.pass(200);
+        }
+        assert_eq!(views(&shell), [true]);
+        end(&mut shell);
+        shell.fail_over(shell.log.len());
+        shell.pass(200);
+        assert_eq!(views(&shell), [true, false]);
     }
 }

@@ -91,6 +91,8 @@ impl GroupShard {
                 });
             }
         }
+        let views = self.forget_first_views(&request.group_id, |topic| deleted.contains_key(topic));
+        effects.records.extend(views);
         for (topic, deleted) in &deleted {
             effects
                 .records

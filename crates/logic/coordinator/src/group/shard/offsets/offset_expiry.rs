@@ -49,7 +49,13 @@ impl GroupShard {
     ) {
         let from = self.expiry_from.take();
         if from.is_none() {
-            self.forget_former_readers(cluster);
+            let revised = self.revise_first_views(cluster, MAX_TOMBSTONES);
+            let has_more = revised.len() == MAX_TOMBSTONES;
+            records.extend(revised);
+            if has_more {
+                self.expiry_at = Some(now.plus_ms(1));
+                return;
+            }
         }
         let released = match from {
             Some(_) => Vec::new(),

@@ -90,7 +90,7 @@ impl GroupShard {
     /// topic counts as absent, even before its tombstone is written. A partition that was added to a topic of the
     /// group's members has offset 0.
     pub fn offset_fetch(
-        &mut self,
+        &self,
         token: ReplyToken,
         request: OffsetFetchRequest,
         cluster: &dyn ClusterView,
@@ -105,8 +105,9 @@ impl GroupShard {
             return GroupEffects::read(token, response);
         }
         let asked = BTreeSet::from_iter(request.topics.iter().flatten().map(|asked| asked.topic.clone()));
+        let mut records = Vec::new();
         let first_counts = asked.into_iter().filter_map(|topic| {
-            let count = self.note_reader(&request.group_id, &topic, cluster)?;
+            let count = self.note_reader(&request.group_id, &topic, cluster, &mut records)?;
             Some((topic, count))
         });
         let first_counts = BTreeMap::from_iter(first_counts);
@@ -165,6 +166,7 @@ impl GroupShard {
                 offsets,
             },
         );
+        effects.records = records;
         if request.stability == Stability::RequiredWithProof {
             // Committing any record proves that this broker is still the coordinator. This tombstone changes nothing,
             // because no topic has the empty name.
