@@ -122,7 +122,7 @@ impl<'a> Call<'a> {
 
     fn judge(&self, subject: &str, definition: &Definition, new: &dyn Schema) -> Result<Report, Refusal> {
         let mut report = self.compare(subject, new, self.predecessors(subject, definition))?;
-        if report.breaks.is_empty() && self.level(subject).reach() == 1 && new.format() == Format::Protobuf {
+        if report.breaks.is_empty() && self.level(subject).reach() > 0 && new.format() == Format::Protobuf {
             report
                 .breaks
                 .extend(self.reused_number(new, self.predecessors(subject, definition))?);
@@ -141,7 +141,7 @@ impl<'a> Call<'a> {
         let Some(latest) = versions.next() else {
             return Ok(None);
         };
-        let (arrivals, mut bytes) = (Arrivals::new(new.numbers(), numbers(latest)?), 0);
+        let (mut arrivals, mut bytes) = (Arrivals::new(new.numbers(), numbers(latest)?), 0);
         for version in versions {
             bytes += version.definition.schema.len();
             if arrivals.is_empty() || bytes > NUMBERED_BYTES_MAX {

@@ -1,7 +1,8 @@
 //! Remembers the numbers of each Protobuf version's fields and enum values, so that a registration can compare them
 //! without parsing the version again (SCH-4).
 //!
-//! A comparison with the latest version can't see that two numbers are swapped in several steps.
+//! A comparison with the latest version can't see that two numbers are swapped in several steps. Nor can it see that a
+//! new name takes the number of a removed one, and would get that one's values from old records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -29,6 +30,8 @@ pub(crate) struct Arrivals {
     by_number: BTreeMap<u64, (Slot, Numbered)>,
     /// All names of the new schema.
     names: BTreeSet<u64>,
+    /// The arrivals' numbers that are unused in the predecessor, and in each version that was compared since.
+    unused: BTreeSet<u64>,
 }
 
 impl PartialEq for Numbering {
@@ -70,20 +73,30 @@ impl Arrivals {
                 by_number.insert(slot.number, (slot, numbered));
             }
         }
-        Self { by_number, names }
+        let mut unused = BTreeSet::from_iter(by_number.keys().copied());
+        for slot in predecessor {
+            unused.remove(&slot.number);
+        }
+        Self {
+            by_number,
+            names,
+            unused,
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.by_number.is_empty()
     }
 
-    /// An arrival whose number another name has in `old`. It is a rename unless one of the two names is in both.
-    pub(crate) fn mixed_up_with(&self, old: &[Slot]) -> Option<&Numbered> {
+    /// An arrival whose number another name has in `old`. It is a rename unless one of the two names is in both, or `old`
+    /// is the last version before the number was removed. Versions must come newest first.
+    pub(crate) fn mixed_up_with(&mut self, old: &[Slot]) -> Option<&Numbered> {
         old.iter().find_map(|other| {
             let (slot, numbered) = self.by_number.get(&other.number)?;
+            let was_removed = self.unused.remove(&other.number);
             let has_moved =
                 self.names.contains(&other.name) || old.binary_search_by_key(&slot.name, |it| it.name).is_ok();
-            (has_moved && old.binary_search(slot).is_err()).then_some(numbered)
+            ((was_removed || has_moved) && old.binary_search(slot).is_err()).then_some(numbered)
         })
     }
 }

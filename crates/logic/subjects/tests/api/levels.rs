@@ -102,6 +102,10 @@ fn protobuf_numbers_cannot_be_swapped_in_several_steps() {
         ),
         ("#a=1; #b=2; | #c=3; | #a=1; #b=2; #c=3;", true),
         ("#a=1; | #b=1; | #c=1;", true),
+        ("#a=1; #b=2; | #a=1; | #a=1; #c=2;", false),
+        ("#a=1; | #b=2; | #b=2; #d=3; | #c=1;", false),
+        ("enum E {X=0; Y=1;} | enum E {X=0;} | enum E {X=0; Z=1;}", false),
+        ("#a=1; | #b=1; | #c=2; | #b=1; #c=2;", true),
         ("#a=1; #b=2; | #c=3; | message N { #a=2; #b=1; }", true),
         // Another registry has accepted a swap. That must not block later versions.
         ("#a=1; #b=2; | #a=2; #b=1; | #a=2; #b=1; #c=3;", true),
@@ -115,6 +119,8 @@ fn protobuf_numbers_cannot_be_swapped_in_several_steps() {
         assert_eq!(verdict["is_compatible"], is_accepted, "{steps}");
         if !is_accepted {
             assert_refused(registry.register("a", &body(new)), 409, "in version 1");
+            registry.put("/config/a", json!({"compatibility": "BACKWARD_TRANSITIVE"}));
+            assert_eq!(code(&registry.register("a", &body(new))), 409, "{steps}");
             registry.put("/config/a", json!({"compatibility": "NONE"}));
         }
         assert_eq!(code(&registry.register("a", &body(new))), 200, "{steps}");
