@@ -23,7 +23,7 @@ pub enum UserCommand {
     List(Common),
     /// Create a user. The password is read from the terminal or from standard input.
     Create(CreateArgs),
-    /// Change a user's password, and close its connections. The password is read from the terminal or from standard input.
+    /// Change a user's password, and end its connections and delegation tokens. The password is read from the terminal or from standard input.
     Passwd(PasswdArgs),
     /// Delete a user's credentials and delegation tokens, and the ACLs that allow it something. Its quotas stay.
     Delete(DeleteArgs),

@@ -1,5 +1,6 @@
 //! Sets and deletes SCRAM credentials (KIP-554). A request may have one change per user. Each change succeeds or fails
-//! independently. The delegation tokens that a user owns or has requested end with its last credential.
+//! independently. The delegation tokens that a user owns or has requested end when one of its credentials is deleted or
+//! replaced, because whoever knew that password may have created them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,21 +63,18 @@ pub(crate) fn alter_scram_credentials(
             error_message: error.map(|error| error.message.clone()).unwrap_or_default(),
         }
     });
-    let is_last = |change: &&RemoveUserScramCredential| {
-        let held = ScramMechanism::ALL
-            .iter()
-            .filter(|it| image.scram_credential(&change.name, **it).is_some());
-        by_user.get(&change.name).is_some_and(Result::is_ok) && held.count() == 1
+    let replaces = |change: &&UserScramCredential| {
+        let held = ScramMechanism::from_code(change.mechanism).and_then(|it| image.scram_credential(&change.name, it));
+        held.is_some_and(|held| held.stored_key != change.stored_key)
     };
-    let deleted: BTreeSet<&String> = request
-        .deletions
-        .iter()
-        .filter(is_last)
-        .map(|change| &change.name)
+    let replaced = request.upsertions.iter().filter(replaces).map(|change| &change.name);
+    let revoked: BTreeSet<&String> = replaced
+        .chain(request.deletions.iter().map(|change| &change.name))
+        .filter(|name| by_user.get(name).is_some_and(Result::is_ok))
         .collect();
     let tokens = image
         .delegation_tokens()
-        .filter(|token| deleted.contains(&token.owner) || deleted.contains(&token.requester));
+        .filter(|token| revoked.contains(&token.owner) || revoked.contains(&token.requester));
     let removals = tokens.map(|token| {
         RemoveDelegationToken {
             token_id: token.token_id.clone(),

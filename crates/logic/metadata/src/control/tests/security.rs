@@ -277,11 +277,11 @@ fn requests_records_and_the_image_hide_their_secrets() {
 }
 
 #[test]
-fn tokens_end_with_the_last_credential_of_their_owner_or_requester() {
+fn tokens_end_with_a_credential_of_their_owner_or_requester() {
     for (name, mechanisms, left) in [
         ("ann", &[1][..], 0),
         ("root", &[1], 0),
-        ("ann", &[1, 2], 1),
+        ("ann", &[1, 2], 0),
         ("bob", &[1], 1),
     ] {
         let mut cluster = Cluster::new(1);
@@ -291,5 +291,28 @@ fn tokens_end_with_the_last_credential_of_their_owner_or_requester() {
         ask(&mut cluster, create_token("t", 1)).unwrap();
         ask(&mut cluster, alter_users(&[name], Vec::new())).unwrap();
         assert_eq!(cluster.image.delegation_tokens().count(), left, "{name} {mechanisms:?}");
+    }
+}
+
+#[test]
+fn tokens_end_with_a_new_password_of_their_owner_or_requester() {
+    for (name, mechanism, iterations, stored_key, left) in [
+        ("ann", 1, 4_096, "another key", 0),
+        ("root", 1, 4_096, "another key", 0),
+        ("bob", 1, 4_096, "another key", 1),
+        ("ann", 1, 4_096, "secret 2", 1),
+        ("ann", 2, 4_096, "another key", 1),
+        ("ann", 1, 1, "another key", 1),
+    ] {
+        let mut cluster = Cluster::new(1);
+        ask(&mut cluster, alter_users(&[], vec![user(name, 1, 4_096)])).unwrap();
+        ask(&mut cluster, create_token("t", 1)).unwrap();
+        let changed = UserScramCredential {
+            stored_key: stored_key.into(),
+            ..user(name, mechanism, iterations)
+        };
+        ask(&mut cluster, alter_users(&[], vec![changed])).unwrap();
+        let case = format!("{name} {mechanism} {iterations} {stored_key}");
+        assert_eq!(cluster.image.delegation_tokens().count(), left, "{case}");
     }
 }
