@@ -16,6 +16,7 @@ use crate::settings::read_secret;
 const LOGIN_FILE_OPTION: &str = "-Djava.security.auth.login.config=";
 const BROKERS_USER: &str = "user";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
+const PLAIN_FROM_SCRAM: &str = "klamm.sasl.plain.from.scram";
 const DEFAULT_MECHANISMS: &str = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
 
 /// The prefixes of the names of Bitnami's security variables.
@@ -251,6 +252,18 @@ impl NodeVariables {
         Ok(())
     }
 
+    /// Lets PLAIN check the clients' SCRAM credentials, if a listener with these mechanisms has them. A password in the
+    /// JAAS entry would stay valid after `klamm user passwd` or `delete`. Returns whether PLAIN does so.
+    fn check_plain_with_scram(&mut self, mechanisms: &[Mechanism]) -> bool {
+        let is_stored = |it: &Mechanism| matches!(it, Mechanism::Scram(_)) && self.mechanisms(MECHANISMS).contains(it);
+        if !mechanisms.iter().any(is_stored) {
+            return false;
+        }
+        self.set_default(PLAIN_FROM_SCRAM, "true");
+        self.get(PLAIN_FROM_SCRAM)
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
     fn set_jaas(
         &mut self,
         listener: &str,
@@ -285,7 +298,8 @@ impl NodeVariables {
                 options.extend([option("username", name), option("password", password)]);
             }
             if mechanism == Mechanism::Plain {
-                let users = clients.iter().chain(own);
+                let is_listed = clients.is_empty() || !self.check_plain_with_scram(mechanisms);
+                let users = clients.iter().filter(|_| is_listed).chain(own);
                 options.extend(users.map(|user| option(&format!("user_{}", user.name), &user.password)));
             }
             self.set(&key, &format!("{} required{options};", login_module(mechanism)));

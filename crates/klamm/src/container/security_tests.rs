@@ -72,14 +72,15 @@ fn bitnamis_certificates_are_found_and_required_of_clients() {
 }
 
 #[test]
-fn bitnamis_users_become_plain_and_scram_users() {
+fn bitnamis_clients_become_scram_users_and_are_listed_for_plain_only_without_scram() {
     let line = format!(
         "{SASL} KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT \
          KAFKA_CFG_LISTENER_NAME_SASL_PLAINTEXT_CONNECTIONS_MAX_REAUTH_MS=5 KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL=PLAIN \
          KAFKA_CLIENT_USERS=a@b,c KAFKA_CLIENT_PASSWORDS_FILE=ROOT/passwords KAFKA_INTER_BROKER_PASSWORD=3,3 \
          KAFKA_CONTROLLER_PASSWORD=4 KLAMM_BOOTSTRAP_SCRAM=SCRAM-SHA-512=[name=d,password=5]"
     );
-    let config = security(&line, &[("passwords", "1\"\\;2\n")]);
+    let files = [("passwords", "1\"\\;2\n")];
+    let config = security(&line, &files);
     let users = |pairs: &[(&str, &str)]| {
         Verifier::Plain(
             pairs
@@ -89,10 +90,18 @@ fn bitnamis_users_become_plain_and_scram_users() {
         )
     };
     let plain = |listener: &str| &config.listeners[listener].mechanisms[0];
-    assert_eq!(
-        plain("SASL_PLAINTEXT").verifier,
-        users(&[("a@b", "1\"\\"), ("c", "2"), ("user", "3,3")])
-    );
+    assert_eq!(plain("SASL_PLAINTEXT").verifier, users(&[("user", "3,3")]));
+    assert!(config.plain_from_scram);
+    for choice in [
+        "KAFKA_CFG_KLAMM_SASL_PLAIN_FROM_SCRAM=false",
+        "KAFKA_CFG_SASL_ENABLED_MECHANISMS=PLAIN KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL=PLAIN",
+    ] {
+        let listed = security(&format!("{line} {choice}"), &files);
+        assert_eq!(
+            listed.listeners["SASL_PLAINTEXT"].mechanisms[0].verifier,
+            users(&[("a@b", "1\"\\"), ("c", "2"), ("user", "3,3")])
+        );
+    }
     assert!(plain("SASL_PLAINTEXT").max_session.is_some());
     assert_eq!(plain("CONTROLLER").verifier, users(&[("controller_user", "4")]));
     assert!(
