@@ -57,6 +57,14 @@ pub(crate) fn retention_grace_ms(retention_ms: i64, set_type: Option<&str>) -> O
     (retention_ms >= RETENTION_GRACE_MS && set_type.map(str::trim) != Some("CreateTime")).then_some(RETENTION_GRACE_MS)
 }
 
+/// The grace of a changelog of Kafka Streams, or `None` for another topic. Streams, not the operator, gives it `CreateTime`
+/// and its window's retention. Without a grace, an application that processes old records would lose the state of open windows.
+#[must_use]
+pub fn changelog_grace_ms(topic: &str, retention_ms: Option<i64>, broker: &BrokerDefaults) -> Option<i64> {
+    let longest_ms = retention_grace_ms(RETENTION_GRACE_MS, broker.get("log.message.timestamp.type"))?;
+    topic.ends_with("-changelog").then_some(retention_ms?.min(longest_ms))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -103,6 +111,25 @@ mod tests {
         ] {
             let (settings, _) = resolved(own, broker, "retention.ms", 3);
             assert_eq!(settings.retention_grace_ms.is_some(), is_spared, "{own} {broker}");
+        }
+    }
+
+    #[test]
+    fn a_changelog_is_spared_for_its_own_retention() {
+        for (topic, retention_ms, broker, expected) in [
+            ("app-counts-changelog", Some(5_000), "", Some(5_000)),
+            ("app-counts-changelog", Some(i64::MAX), "", Some(RETENTION_GRACE_MS)),
+            ("app-counts-changelog", None, "", None),
+            (
+                "app-counts-changelog",
+                Some(5_000),
+                "log.message.timestamp.type=CreateTime",
+                None,
+            ),
+            ("counts", Some(5_000), "", None),
+        ] {
+            let broker = BrokerDefaults::new(Properties::parse(broker));
+            assert_eq!(changelog_grace_ms(topic, retention_ms, &broker), expected, "{topic}");
         }
     }
 

@@ -49,7 +49,7 @@ mod without_effect;
 
 pub use defaults::BrokerDefaults;
 pub use describe::{ConfigEntry, ConfigSource, ConfigSynonym};
-pub use durability::{MinIsr, RETENTION_GRACE_MS, USUAL_REPLICAS};
+pub use durability::{MinIsr, RETENTION_GRACE_MS, USUAL_REPLICAS, changelog_grace_ms};
 pub use dynamic::{BrokerScope, validate_broker_config};
 pub use error::{ConfigError, ConfigErrors, Warning, shown_key};
 pub use host_limits::host_limits;

@@ -214,8 +214,11 @@ impl ReplicaManager {
     /// A topic's settings on this broker.
     #[must_use]
     pub fn settings(&self, image: &MetadataImage, topic: &TopicName) -> PartitionSettings {
-        let mut settings = resolve(image.topic_config(topic), &self.configs(image));
+        let defaults = self.configs(image);
+        let mut settings = resolve(image.topic_config(topic), &defaults);
         let log = Arc::make_mut(&mut settings.log);
+        log.retention_grace_ms =
+            config::changelog_grace_ms(topic.as_str(), log.retention_ms, &defaults).or(log.retention_grace_ms);
         if topic.as_str() == OFFSETS_TOPIC
             && let Some(compaction) = &mut log.compaction
         {
