@@ -1,4 +1,5 @@
-//! Tells a volume from its snapshots, by the names that sysfs has for the block devices.
+//! Tells a volume from its snapshots, by the names that sysfs has for the block devices. ZFS has no such
+//! device, but gives each dataset a random id, and a clone a new one.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,8 +15,14 @@ const NAMES: [&str; 6] = [
     "loop/backing_file",
 ];
 
+/// The type that `statfs` reports for ZFS.
+const ZFS: u32 = 0x2fc1_2fc1;
+
 /// A text that a volume keeps for life, and that a new volume from its snapshot doesn't have. `None` if the system has none.
 pub fn volume_id(path: &Path) -> Option<String> {
+    if u32::try_from(rustix::fs::statfs(path).ok()?.f_type) == Ok(ZFS) {
+        return Some(format!("zfs-{:016x}", rustix::fs::statvfs(path).ok()?.f_fsid));
+    }
     let device = rustix::fs::stat(path).ok()?.st_dev;
     let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
     id_of(Path::new(&format!("/sys/dev/block/{major}:{minor}")))
