@@ -33,6 +33,7 @@ const CATCH_UP: Duration = Duration::from_millis(500);
 /// How long an HTTP request waits for the active controller. The wait is short, so that the response reports quickly
 /// that no controller is active.
 const STATUS_WAIT: Duration = Duration::from_secs(2);
+const OLD_LEVEL: &str = "the cluster's format level is too old for this release: see this node's log";
 /// The maximum number of partitions that an HTTP response lists by name.
 const NAMED: usize = 20;
 const NOT_SEEN: &str = "by the ISRs and the quorum only: `klamm cluster safe-to-stop` also looks for damaged records, \
@@ -131,6 +132,8 @@ impl NodeHealth {
         let session = broker.session.borrow().clone();
         if let Some(code) = session.rejected {
             reasons.push(format!("rejected by the controller: {code}"));
+        } else if session.broker_epoch.is_none() && session.has_met_old_level {
+            reasons.push(OLD_LEVEL.to_owned());
         } else if session.broker_epoch.is_none() {
             reasons.push("not registered with a controller yet".to_owned());
         } else if !session.open {
@@ -259,6 +262,9 @@ fn controller_not_ready(quorum: &MetadataQuorum, reasons: &mut Vec<String>) {
         }
         Some(_) => {}
         None => reasons.push("the metadata quorum has no leader".to_owned()),
+    }
+    if quorum.images().borrow().image.has_old_level() && !reasons.iter().any(|reason| reason == OLD_LEVEL) {
+        reasons.push(OLD_LEVEL.to_owned());
     }
     reasons.extend(quorum.waiting_for());
 }

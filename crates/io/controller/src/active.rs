@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use config::QuotaConfig;
 use metadata::control::{ConfigRules, ControlDefaults};
+use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::{BootstrapRequest, FeatureLevel, NewGenerationRequest};
 use tokio::time::Instant;
@@ -24,8 +25,7 @@ pub struct ControllerConfig {
     pub heartbeat_interval: Duration,
     /// `klamm.slow.round.trip.ms`.
     pub slow_round_trip: Duration,
-    /// This node's `inter.broker.listener.name`. Brokers of Klamm 0.1 don't register this setting, so the controller
-    /// assumes that they use the same name.
+    /// This node's `inter.broker.listener.name`. It stands in where a registration that release 0.1 has stored lacks it.
     pub inter_broker_listener: String,
     /// Cluster defaults from the static configuration, such as `num.partitions`.
     pub defaults: ControlDefaults,
@@ -93,9 +93,12 @@ impl Controller {
 
     /// Acts as the active controller for one term. `before` is the previous active controller.
     async fn act(self: Arc<Self>, term: u64, before: Option<BrokerId>) {
+        // The brokers get no session during this wait, so their timeouts begin after it.
+        self.await_end_of_old_nodes().await;
         let heard = |node| Instant::now().checked_sub(self.quorum.last_contact(node)?);
         let deposed = before.and_then(|node| Some((node, heard(node)?)));
         self.sessions.begin_term(deposed);
+        self.adopt_cluster().await;
         self.leave_originals_generation().await;
         self.restore().await;
         self.bootstrap().await;
@@ -144,7 +147,8 @@ impl Controller {
                     .filter_map(|member| member.release);
                 let level = releases
                     .map(|release| release.newest_level)
-                    .fold(self.identity.release().newest.0, u32::min);
+                    .fold(self.identity.release().newest.0, u32::min)
+                    .max(Level::OLDEST.0);
                 let request = Request::Bootstrap(BootstrapRequest {
                     cluster_id: cluster_id.0,
                     level,

@@ -5,6 +5,7 @@
 //! controller writes records, but every controller replays them.
 
 mod active;
+mod adoption;
 mod balancer;
 mod default_replicas;
 mod expired_tokens;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use metadata::levels::{Level, LevelMismatch, Release};
 use metadata::proto::NodeRelease;
 use rpc::proto::{PeerHeader, QuorumStatusCall, QuorumStatusReply};
-use rpc::{PeerAddress, PeerRefusal, controller_releases};
+use rpc::{LevelWait, PeerAddress, PeerRefusal, controller_releases};
 use types::{BrokerEpoch, BrokerId};
 
 use crate::raft::VoterAddress;
@@ -21,22 +21,15 @@ const LEVEL_DEADLINE: Duration = Duration::from_secs(1);
 /// Pause before the controllers are asked again for the cluster's format level.
 const LEVEL_RETRY: Duration = Duration::from_millis(250);
 
-/// The cluster's format level according to a controller. A controller that runs Klamm 0.1 reports neither a level nor
-/// its release.
-fn level_of(status: &QuorumStatusReply) -> Option<Level> {
-    let first = status.release.is_none().then_some(Level::FIRST);
-    status.level.map(Level).or(first)
-}
-
 impl Controller {
     /// Waits until the cluster's format level is known, and checks that this node's release supports it (LEVEL-3).
     /// Besides the active controller, it asks the `configured` controllers for the level. That is needed because a node
-    /// whose release is far too old or too new receives no metadata.
+    /// whose release is far too old or too new receives no metadata. A level below `Level::OLDEST` is waited out.
     ///
     /// # Errors
     /// This node's release is too old or too new.
     pub async fn check_own_release(&self, configured: &[VoterAddress]) -> Result<(), LevelMismatch> {
-        let release = self.identity.release();
+        let (release, wait) = (self.identity.release(), LevelWait::default());
         loop {
             let mut statuses = Vec::from_iter(self.ask_active(LEVEL_DEADLINE).await.ok());
             for voter in configured {
@@ -51,11 +44,20 @@ impl Controller {
             // A standby controller's metadata may be behind, so the level that it reports is only a lower bound.
             let level = statuses
                 .iter()
-                .filter_map(level_of)
+                .filter_map(|status| status.level.map(Level))
                 .fold(self.image().level(), Level::max);
-            let is_current = |status: &QuorumStatusReply| status.not_active.is_none() && level_of(status).is_some();
-            if level > release.newest || statuses.iter().any(is_current) {
-                return release.check(level);
+            let is_current = |status: &&QuorumStatusReply| status.not_active.is_none() && status.level.is_some();
+            match statuses.iter().find(is_current) {
+                Some(active) if level < Level::OLDEST => {
+                    let leader = active.voters.iter().find(|voter| voter.node_id == active.leader_id);
+                    let other = leader.filter(|leader| leader.node_id != self.identity.node_id().0);
+                    if let Some(address) = other.and_then(|other| other.address(self.quorum.listener_name())) {
+                        wait.ask_for_raise(self.network.as_ref(), &self.identity, &address, active)
+                            .await;
+                    }
+                }
+                None if level <= release.newest => {}
+                Some(_) | None => return release.check(level),
             }
             tokio::time::sleep(LEVEL_RETRY).await;
         }

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep_until};
 use types::{BrokerId, ErrorCode, MetadataOffset};
 
 use crate::active::ControllerConfig;
+use crate::adoption::OldNodes;
 use crate::balancer::BalancerMemory;
 use crate::log_ends::LogEnds;
 use crate::paths::PathReports;
@@ -50,6 +51,7 @@ pub struct Controller {
     pub(crate) refused_addresses: RefusedAddresses,
     pub(crate) paths: PathReports,
     pub(crate) image_check: ImageCheck,
+    pub(crate) old_nodes: OldNodes,
 }
 
 impl Controller {
@@ -81,6 +83,7 @@ impl Controller {
             refused_addresses: RefusedAddresses::default(),
             paths: PathReports::default(),
             image_check: ImageCheck::default(),
+            old_nodes: OldNodes::default(),
         });
         tokio::spawn(Arc::clone(&controller).watch_leadership());
         tokio::spawn(Arc::clone(&controller).judge_paths());
@@ -174,14 +177,20 @@ impl Controller {
     }
 
     pub(crate) async fn submit(&self, request: impl Into<ControlRequest>) -> Result<ControlResponse, WriteFailure> {
-        self.writer.submit(request.into()).await
+        let request = request.into();
+        // Every other decision assumes an adopted cluster.
+        if self.image().needs_adoption() && !matches!(request.request, Some(Request::AdoptCluster(_))) {
+            return Err(WriteFailure::NotActive);
+        }
+        self.writer.submit(request).await
     }
 }
 
 #[async_trait]
 impl RaftService for Controller {
     async fn call(&self, call: RaftCall) -> Result<RaftReply, CallRefused> {
-        let header = self.identity.check_release(call.header.as_ref())?;
+        let header = self.identity.check_release(call.header.as_ref());
+        let header = header.inspect_err(|_| self.note_caller(call.header.as_ref()))?;
         self.check_level(header)?;
         if self.identity.check_cluster(Some(header)).is_ok() {
             self.identity.delays().hear(header);

@@ -161,11 +161,8 @@ impl Controller {
         let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
             Err(refusal) => {
-                // A broker of release 0.1 would retry after UNSUPPORTED_VERSION. So it gets INCONSISTENT_CLUSTER_ID,
-                // which makes it exit.
-                let names_release = hello.header.is_some_and(|header| header.release.is_some());
                 let code = match refusal {
-                    PeerRefusal::Level(..) if names_release => ErrorCode::UnsupportedVersion,
+                    PeerRefusal::Level(..) => ErrorCode::UnsupportedVersion,
                     _ => ErrorCode::InconsistentClusterId,
                 };
                 let _ = send(&tx, refused(code, &refusal.to_string())).await;
@@ -176,6 +173,12 @@ impl Controller {
             let _ = send(&tx, ToBroker::NotActive(self.not_active())).await;
             return;
         };
+        if self.image().has_old_level() {
+            self.note_caller(Some(&header));
+            // Brokers of all releases try again after this code.
+            let _ = send(&tx, refused(ErrorCode::NotController, &self.adoption_obstacle())).await;
+            return;
+        }
         match self.admit(&header, hello).await {
             Ok((epoch, applied)) => self.serve(BrokerId(header.node_id), epoch, applied, term, tx, rx).await,
             Err(refusal) => {

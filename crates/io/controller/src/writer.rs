@@ -11,7 +11,7 @@
 //! - WRITE-3: a controller that loses leadership drops all decisions that aren't committed.
 //! - WRITE-4: a batch that is in flight when leadership is lost is answered once its outcome is known. So a short stall
 //!   of the controller fails no request.
-//! - WRITE-5: from level 3 on, the first record of each term is a mark (HISTORY-2 of `metadata`).
+//! - WRITE-5: once the cluster is formed or raised, the first record of each term is a mark (HISTORY-2 of `metadata`).
 
 use std::sync::Arc;
 
@@ -170,7 +170,7 @@ impl Writer {
                 return;
             }
             let applied = self.quorum.images().borrow().clone();
-            let marks = applied.image.level() >= Level::KEEP_AND_HEAL && self.marked_term != Some(leadership.term);
+            let marks = applied.image.level() >= Level::OLDEST && self.marked_term != Some(leadership.term);
             if marks {
                 let controller_id = leadership.leader.as_ref().map_or(-1, |(id, _)| id.0);
                 requests.insert(0, Request::MarkHistory(MarkHistoryRequest { controller_id }).into());

@@ -101,6 +101,9 @@ impl<P: Ports> Node<P> {
                         .await;
                 }
                 sleep(patience).await;
+                if broker.session.borrow().has_met_old_level {
+                    std::future::pending::<()>().await;
+                }
             };
             tokio::select! {
                 fault = fault(quorum, Some(broker)) => return Err(fault.into()),

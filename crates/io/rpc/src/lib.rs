@@ -21,6 +21,7 @@ mod image_check;
 mod image_digest;
 mod link;
 mod network;
+mod old_level;
 mod peer;
 mod releases;
 mod services;
@@ -39,6 +40,7 @@ pub use grpc::{GrpcNetwork, GrpcServer, NodeLogin, PUSHES_BYTES, Permission};
 pub use image_check::ImageCheck;
 pub use link::{Link, LinkReceiver};
 pub use network::{DialOutcome, Network, NetworkError};
+pub use old_level::LevelWait;
 pub use peer::{Certificates, PeerIdentity, PeerRefusal};
 pub use releases::controller_releases;
 pub use services::{

@@ -14,10 +14,6 @@ use types::{BrokerEpoch, BrokerId, ClusterId};
 use crate::delays::Delays;
 use crate::proto::PeerHeader;
 
-/// The protocol version in the header of each call. It is sent for Klamm 0.1, which refuses any other value. Later
-/// releases ignore it, and instead compare the format levels (data format versions) that they support.
-const PROTOCOL_VERSION: u32 = 2;
-
 /// A node's certificates.
 pub trait Certificates: std::fmt::Debug + Send + Sync {
     /// The certificates that have expired, or expire soon.
@@ -131,11 +127,11 @@ impl PeerIdentity {
     pub fn header(&self, broker_epoch: BrokerEpoch) -> PeerHeader {
         PeerHeader {
             cluster_id: self.cluster_id().map(|id| id.0).unwrap_or_default(),
-            protocol_version: PROTOCOL_VERSION,
             node_id: self.node_id.0,
             broker_epoch: broker_epoch.0,
             release: Some(self.release.to_message()),
             delay_ms: self.delays.own_ms(),
+            ..PeerHeader::default()
         }
     }
 

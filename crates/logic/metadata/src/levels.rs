@@ -4,8 +4,9 @@
 //! A level names a set of formats: metadata records and their fields, calls between nodes, files on disk. The cluster
 //! has one level. Every node writes only the formats of this level, even if its release knows newer ones.
 //!
-//! - LEVEL-1: a release supports its own level and all earlier ones, so it opens the data of every earlier release.
-//! - LEVEL-2: the level rises only when every node supports the new one, and never falls.
+//! - LEVEL-1: a release works at its own level and the one before. It opens the data of every earlier level, and
+//!   raises such a cluster to [`Level::OLDEST`] before it serves it.
+//! - LEVEL-2: the level rises only when every running node supports the new one, and never falls.
 //! - LEVEL-3: a node that doesn't support the cluster's level is refused.
 
 use thiserror::Error;
@@ -15,8 +16,7 @@ use crate::proto::{self, SupportedFeature};
 /// The feature in an UpdateFeatures request that raises the cluster's format level.
 pub const LEVEL_FEATURE: &str = "klamm.metadata.version";
 
-/// A broker registers its release as a feature with this prefix. Controllers of release 0.1 would drop a new field, but
-/// they store unknown features.
+/// A broker registers its release as a feature with this prefix.
 const RELEASE_PREFIX: &str = "klamm.release/";
 
 /// One row per level, starting at level 1: the release that introduced the level, and what the level enables.
@@ -83,6 +83,8 @@ impl Level {
     pub const LOG_STARTS: Self = Self(6);
     /// `__consumer_offsets` has the partition count at which a group without commits began to read a topic.
     pub const FIRST_VIEWS: Self = Self(6);
+    /// The lowest level at which this build serves clients.
+    pub const OLDEST: Self = Self(5);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 
@@ -157,14 +159,23 @@ impl Release {
     pub fn current() -> Self {
         Self {
             name: env!("CARGO_PKG_VERSION").to_owned(),
-            oldest: Level::FIRST,
+            oldest: Level::OLDEST,
             newest: Level::NEWEST,
         }
     }
 
-    /// Release 0.1. It is the only release that doesn't send its version to other nodes.
+    /// The release before this one, which the tests of an upgrade imitate.
     #[must_use]
-    pub fn first() -> Self {
+    pub fn previous() -> Self {
+        Self {
+            name: "0.5.0".to_owned(),
+            oldest: Level::FIRST,
+            newest: Level::OLDEST,
+        }
+    }
+
+    /// Release 0.1, which names no release in its calls and stored registrations.
+    fn first() -> Self {
         Self {
             name: "0.1.0".to_owned(),
             oldest: Level::FIRST,
@@ -250,27 +261,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn this_release_works_at_the_level_of_every_earlier_one() {
-        for level in 1..=Level::NEWEST.0 {
-            assert_eq!(Release::current().check(Level(level)), Ok(()));
-        }
-        assert_eq!(Release::current().check_neighbour(&Release::first()), Ok(()));
-    }
-
-    #[test]
-    fn a_release_without_the_level_of_another_names_the_release_between() {
-        let later = Release {
-            name: "9.0.0".to_owned(),
-            oldest: Level(2),
-            newest: Level(9),
+    fn this_release_runs_only_beside_the_previous_one() {
+        assert_eq!(Release::current().check_neighbour(&Release::previous()), Ok(()));
+        let older = Release {
+            name: "0.4.0".to_owned(),
+            oldest: Level::FIRST,
+            newest: Level(4),
         };
-        assert_eq!(later.check_neighbour(&Release::current()), Ok(()));
-        let refused = later.check_neighbour(&Release::first()).unwrap_err();
-        assert_eq!(
-            refused.to_string(),
-            "release 9.0.0 can't work at format level 1: first upgrade all nodes to release 0.2 and run `klamm cluster upgrade finish`"
-        );
-        assert_eq!(Release::first().check_neighbour(&later), Err(refused));
+        let refused = Release::current().check_neighbour(&older).unwrap_err();
+        let advice = "can't work at format level 4: first upgrade all nodes to release 0.5 and run `klamm cluster upgrade finish`";
+        assert!(refused.to_string().ends_with(advice), "{refused}");
+        assert_eq!(older.check_neighbour(&Release::current()), Err(refused));
     }
 
     #[test]

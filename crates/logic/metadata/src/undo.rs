@@ -7,16 +7,12 @@ use config::BrokerDefaults;
 use crate::balance::Disk;
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::image::{ConfigMap, MetadataImage, TopicImage};
-use crate::levels::Level;
 use crate::proto::DeletionPreview;
 use crate::record::uuid_bytes;
 
 /// How long a deletion or a reset can be undone.
 pub const KEEP_MS: &str = "klamm.undo.keep.ms";
-/// The value of [`KEEP_MS`] in a cluster that was founded with [`FOUNDED_WITH_UNDO`].
 const DEFAULT_KEEP_MS: i64 = 24 * 3_600_000;
-/// A feature level that only a new cluster gets. Clients don't see it.
-pub(crate) const FOUNDED_WITH_UNDO: &str = "klamm.undo";
 const BROKER_DELAY_MS: &str = "log.segment.delete.delay.ms";
 /// Kafka's default delay. Copied settings often repeat it, so it doesn't show a wish to erase a topic early.
 const DEFAULT_DELAY_MS: i64 = 60_000;
@@ -45,9 +41,9 @@ impl MetadataImage {
     /// The effective [`KEEP_MS`], given the value in the node's `file`. 0 means that nothing is kept.
     #[must_use]
     pub fn undo_keep_ms(&self, file: Option<i64>) -> i64 {
-        let default = self.finalized_level(FOUNDED_WITH_UNDO).map(|_| DEFAULT_KEEP_MS);
-        let value = number(self.broker_config(None), KEEP_MS).or(file).or(default);
-        value.filter(|_| self.level() >= Level::HOSTS).unwrap_or(0)
+        number(self.broker_config(None), KEEP_MS)
+            .or(file)
+            .unwrap_or(DEFAULT_KEEP_MS)
     }
 
     /// The preview of a deletion that keeps nothing.

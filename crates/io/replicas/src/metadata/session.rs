@@ -13,11 +13,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use metadata::levels::Level;
 use metadata::proto::{MetadataPosition, RegisterBrokerRequest};
 use rpc::proto::broker_to_controller::Message as ToController;
 use rpc::proto::controller_to_broker::Message as FromController;
-use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, SessionHello, SessionRefused};
-use rpc::{Link, LinkReceiver, Network, PeerAddress, PeerIdentity, name_lag};
+use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, QuorumStatusCall, SessionHello, SessionRefused};
+use rpc::{LevelWait, Link, LinkReceiver, Network, PeerAddress, PeerIdentity, name_lag};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use types::{Backoff, BrokerEpoch, ClusterId, ErrorCode, MetadataOffset};
@@ -76,6 +77,8 @@ pub struct BrokerSession {
     refused_addresses: BTreeSet<String>,
     search: ControllerSearch,
     openings: SessionOpenings,
+    /// `None` once a controller has reported a level that isn't old.
+    level_wait: Option<LevelWait>,
 }
 
 enum Ended {
@@ -115,6 +118,7 @@ impl BrokerSession {
             refused_addresses: BTreeSet::new(),
             search: ControllerSearch::default(),
             openings: SessionOpenings::default(),
+            level_wait: Some(LevelWait::default()),
         }
     }
 
@@ -233,7 +237,12 @@ impl BrokerSession {
                 self.controllers.note_not_active(&answer);
                 return Ended::Retry;
             }
-            Some(FromController::Refused(refused)) => return self.on_refused(address, &refused),
+            Some(FromController::Refused(refused)) => {
+                if epoch == BrokerEpoch::NONE && self.may_be_for_old_level(address, &refused).await {
+                    return Ended::Retry;
+                }
+                return self.on_refused(address, &refused);
+            }
             _ => {
                 self.search.failed(address, "gave no response");
                 return Ended::Retry;
@@ -262,6 +271,38 @@ impl BrokerSession {
         let ended = self.serve(address, tx, rx, every).await;
         self.state.send_modify(|state| state.open = false);
         ended
+    }
+
+    /// Whether an old format level may have caused the refusal of the registration (LEVEL-1). Another node may have had the
+    /// level raised since. So only a refusal that follows the report of a served level is final.
+    async fn may_be_for_old_level(&mut self, address: &PeerAddress, refused: &SessionRefused) -> bool {
+        let is = |code: ErrorCode| refused.error_code == i32::from(code.code());
+        let is_suspect = is(ErrorCode::UnsupportedVersion) || is(ErrorCode::NotController);
+        let Some(wait) = self.level_wait.as_ref().filter(|_| is_suspect) else {
+            return false;
+        };
+        let call = QuorumStatusCall {
+            header: Some(self.identity.header(BrokerEpoch::NONE)),
+            ..QuorumStatusCall::default()
+        };
+        let Ok(status) = self.network.quorum_status(address, call, REGISTER_TIMEOUT).await else {
+            return true;
+        };
+        match status.level.map(Level) {
+            Some(level) if level < Level::OLDEST => {
+                self.search = ControllerSearch::default();
+                self.state
+                    .send_if_modified(|state| !std::mem::replace(&mut state.has_met_old_level, true));
+                if is(ErrorCode::NotController) {
+                    wait.warn(level, &refused.message);
+                } else {
+                    wait.ask_for_raise(self.network.as_ref(), &self.identity, address, &status)
+                        .await;
+                }
+            }
+            Some(_) | None => self.level_wait = None,
+        }
+        true
     }
 
     fn on_refused(&mut self, address: &PeerAddress, refused: &SessionRefused) -> Ended {

@@ -19,6 +19,8 @@ pub struct SessionState {
     pub may_stop: bool,
     /// Leaderships that the controlled shutdown hasn't moved yet.
     pub remaining_leaderships: u32,
+    /// The registration has had to wait for the raise of an old format level, which may need the operator.
+    pub has_met_old_level: bool,
     /// The error code, if the controller has rejected this process and it must exit. For example, another process uses
     /// its broker id, or the controllers belong to another cluster.
     pub rejected: Option<ErrorCode>,

@@ -7,7 +7,7 @@ use crate::validator::Validator::{Any, AtLeast, OneOf};
 /// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
     "klamm.balance": String = null, OneOf(&["leaders", "new-brokers", "all"]); ClusterWide Acts;
-        "What the controller moves by itself. With leaders, no replica moves. With new-brokers, new brokers are filled. With all, it also balances racks, disks, replicas and bytes, and replaces dead brokers. The default is new-brokers, or leaders in a cluster that was created before release 0.3.";
+        "What the controller moves by itself. With leaders, no replica moves. With new-brokers, new brokers are filled. With all, it also balances racks, disks, replicas and bytes, and replaces dead brokers. The default is new-brokers.";
     "klamm.balance.bytes.per.second": Long = "50000000", AtLeast(1); ClusterWide Acts;
         "The most bytes per second that a broker sends, and that it receives, for the balancer's moves.";
     "klamm.balance.dead.broker.ms": Long = "1800000", AtLeast(0); ClusterWide Acts;

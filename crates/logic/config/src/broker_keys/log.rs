@@ -16,7 +16,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "compression.zstd.level": Int = "3", Between(-131_072, 22); ClusterWide Acts;
         "Level used when compression.type is zstd.";
     "klamm.undo.keep.ms": Long = null, AtLeast(0); ClusterWide Acts;
-        "How long a deleted topic, and a group's offsets from before a reset or a deletion, are kept for an undo; 0 keeps nothing. The default is 24 hours, or 0 in a cluster that was created before release 0.4. In a file, set it on all nodes.";
+        "How long a deleted topic, and a group's offsets from before a reset or a deletion, are kept for an undo; 0 keeps nothing. The default is 24 hours. In a file, set it on all nodes.";
     "log.cleaner.backoff.ms": Long = "15000", AtLeast(0); ClusterWide Acts;
         "The pause of a cleaner thread when no log needs compaction.";
     "log.cleaner.dedupe.buffer.size": Long = "134217728", Any; ClusterWide Acts;

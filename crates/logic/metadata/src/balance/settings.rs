@@ -95,7 +95,7 @@ impl BalancePolicy {
 /// The cluster-wide settings of the balancer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BalanceSettings {
-    /// [`POLICY`]. Without a value, the level at which the cluster was founded decides.
+    /// [`POLICY`]. The default is `new-brokers`.
     pub policy: Option<BalancePolicy>,
     /// [`BYTES_PER_SECOND`].
     pub bytes_per_second: u64,

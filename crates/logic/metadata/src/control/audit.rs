@@ -56,7 +56,13 @@ pub(super) fn audited_changes(
 pub(super) fn is_housekeeping(request: &ControlRequest) -> bool {
     let is_own = matches!(
         request.request,
-        Some(Request::Bootstrap(_) | Request::Restore(_) | Request::RemoveExpiredTokens(_) | Request::CreateTopics(_))
+        Some(
+            Request::Bootstrap(_)
+                | Request::AdoptCluster(_)
+                | Request::Restore(_)
+                | Request::RemoveExpiredTokens(_)
+                | Request::CreateTopics(_)
+        )
     );
     is_own && request.origin.is_none()
 }

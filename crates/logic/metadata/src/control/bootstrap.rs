@@ -4,12 +4,11 @@
 use config::MinIsr;
 use types::ErrorCode;
 
-use super::balance::founding_record;
+use super::adopt_cluster::founding_marks;
 use super::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, config_record};
-use crate::levels::{LEVEL_FEATURE, Level};
-use crate::proto::{BootstrapRequest, BootstrapResponse, ClusterIdentity, ClusterLevel, FeatureLevel};
-use crate::undo::FOUNDED_WITH_UNDO;
+use crate::levels::Level;
+use crate::proto::{BootstrapRequest, BootstrapResponse, ClusterIdentity, ClusterLevel};
 
 /// Builds the first metadata records of a cluster. An existing cluster id is never replaced.
 ///
@@ -46,26 +45,12 @@ pub fn bootstrap(
             cluster_id: request.cluster_id.clone(),
         }
         .into(),
-        // Klamm 0.1 stores the cluster's format level as a feature level, so write that record, too.
-        FeatureLevel {
-            name: LEVEL_FEATURE.to_owned(),
-            level: 1,
-        }
-        .into(),
     ];
     records
         .extend(min_isr.map(|value| config_record(&ConfigResource::DefaultBroker, MIN_INSYNC_REPLICAS, Some(&value))));
-    if Level(request.level) > Level::FIRST {
-        records.push(ClusterLevel { level: request.level }.into());
-    }
-    if Level(request.level) >= Level::SECURITY {
-        records.extend(request.first_users.iter().cloned().map(Into::into));
-    }
-    records.extend((Level(request.level) >= Level::BALANCE).then(founding_record));
-    if Level(request.level) >= Level::HOSTS {
-        let name = FOUNDED_WITH_UNDO.to_owned();
-        records.push(FeatureLevel { name, level: 1 }.into());
-    }
+    records.push(ClusterLevel { level: request.level }.into());
+    records.extend(request.first_users.iter().cloned().map(Into::into));
+    records.extend(founding_marks());
     records.extend(request.first_features.iter().cloned().map(Into::into));
     Ok(Decision {
         records,

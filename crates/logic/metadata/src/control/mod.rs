@@ -5,6 +5,7 @@
 //! returns records and a response. The controller's metadata writer combines many decisions into one batch
 //! ([`decide_batch`]) and commits it. All nodes replay the records, and then the writer sends the responses.
 
+mod adopt_cluster;
 mod allocate_producer_ids;
 mod audit;
 mod authorization;

@@ -2,6 +2,7 @@
 
 use types::ErrorCode;
 
+use super::adopt_cluster::adopt_cluster;
 use super::balance::{balance, balancer_step, report_load};
 use super::events::report_events;
 use super::mirrors::{change_mirror, renew_mirror_epochs};
@@ -98,6 +99,7 @@ requests! {
     RenewMirrorEpochs from Broker: renew_mirror_epochs(image, request)?,
     ChangeBucket from Broker: change_bucket(image, request, context)?,
     Bootstrap from Controller: bootstrap(image, request, context)?,
+    AdoptCluster from Controller: adopt_cluster(image, request, context.defaults),
     Restore from Controller: restore(image, request, context)?,
     MarkHistory from Controller: mark_history(image, request, context),
     RegisterBroker from Controller: register_broker(image, request, context)?,

@@ -169,7 +169,7 @@ impl MetadataImage {
         self.balancer.state.is_requested
     }
 
-    /// Whether the cluster has had the balancer from its first record on.
+    /// Whether the cluster has the balancer's founding mark. It gets the mark with its first records, or when it is adopted.
     #[must_use]
     pub fn is_founded_with_balancer(&self) -> bool {
         self.balancer.state.is_founded_with_balancer

@@ -168,11 +168,11 @@ fn change_broker(
     records
 }
 
-/// Notes that a cluster is founded with the balancer.
-pub(in crate::control) fn founding_record() -> MetadataRecord {
+/// Sets the balancer's founding mark (see `adopt_cluster`).
+pub(in crate::control) fn founding_record(image: &MetadataImage) -> MetadataRecord {
     MetadataRecord::from(BalancerState {
         is_founded_with_balancer: true,
-        ..BalancerState::default()
+        ..image.balancer_state().clone()
     })
 }
 

@@ -34,11 +34,7 @@ impl Situation<'_> {
     }
 
     pub(super) fn policy(&self) -> BalancePolicy {
-        match self.settings().policy {
-            Some(policy) => policy,
-            None if self.image.is_founded_with_balancer() => BalancePolicy::NewBrokers,
-            None => BalancePolicy::Leaders,
-        }
+        self.settings().policy.unwrap_or(BalancePolicy::NewBrokers)
     }
 
     /// What the planner is asked for. `None` if there is nothing to plan.

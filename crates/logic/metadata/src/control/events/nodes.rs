@@ -50,7 +50,7 @@ pub(super) fn node_events(request: &Request, before: &MetadataImage, after: &Met
         Request::Restore(it) if before.cluster_id().is_none() => {
             of_cluster(&format!("began to restore the cluster from {}", it.point))
         }
-        Request::UpdateFeatures(_) if after.level() > before.level() => {
+        Request::UpdateFeatures(_) | Request::AdoptCluster(_) if after.level() > before.level() => {
             of_cluster(&format!("finished the upgrade to {}", after.level().release()))
         }
         // Both a client and the balancer can unregister a broker.

@@ -164,6 +164,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         Request::StoreDeletions(_) => "a client has deleted records".to_owned(),
         // These requests change no existing partition.
         Request::CreateTopics(_)
+        | Request::AdoptCluster(_)
         | Request::NewGeneration(_)
         | Request::DeleteTopics(_)
         | Request::CreatePartitions(_)

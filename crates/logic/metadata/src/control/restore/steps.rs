@@ -4,9 +4,10 @@ use sasl::scram::ScramMechanism;
 use types::{ErrorCode, MetadataOffset};
 
 use super::topics::restored_topics;
-use crate::control::balance::founding_record;
+use crate::control::adopt_cluster::{former_defaults, founding_marks};
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::MetadataImage;
+use crate::levels::Level;
 use crate::proto::metadata_record::Record;
 use crate::proto::{
     BucketState, ClusterIdentity, ClusterLevel, ConfigResourceType, DeletedTopic, MetadataRecord, MirrorState,
@@ -65,10 +66,13 @@ fn before_brokers(
         broker_epoch: -1,
         next_producer_id: first_producer_id.max(image.next_producer_id().0),
     };
-    let level = ClusterLevel { level: lost.level().0 };
+    let level = ClusterLevel {
+        level: lost.level().max(Level::OLDEST).0,
+    };
     let mut records = vec![level.into(), state.into(), producer_ids.into()];
     records.extend(copied(lost, Step::BeforeBrokers));
-    records.extend(lost.is_founded_with_balancer().then(founding_record));
+    records.extend(former_defaults(lost, context.defaults));
+    records.extend(founding_marks());
     let missing_users = request.first_users.iter().filter(|user| {
         let mechanism = ScramMechanism::from_code(user.mechanism);
         mechanism.is_some_and(|mechanism| lost.scram_credential(&user.name, mechanism).is_none())
