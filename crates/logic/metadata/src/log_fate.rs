@@ -7,7 +7,6 @@
 use types::{BrokerId, LeaderEpoch, TopicId, TopicIdPartition, TopicName};
 
 use crate::image::{MetadataImage, PartitionRegistration};
-use crate::levels::Level;
 
 /// A log on a broker's disk.
 #[derive(Debug, Clone, Copy)]
@@ -64,10 +63,9 @@ pub fn fate_of(image: &MetadataImage, broker: BrokerId, log: StoredLog<'_>) -> L
         None if namesake.is_some() => "the topic of this name has another id",
         None => "the metadata has neither the topic nor its deletion",
     };
-    // An empty log still tells a rescue how many partitions its topic had. Below level 3, no deletion is listed, so
-    // most unknown logs belong to deleted topics.
+    // An empty log still tells a rescue how many partitions its topic had.
     let is_counted = namesake.is_some_and(|topic| topic.partition(log.id.partition).is_some());
-    if log.is_empty && (is_counted || image.level() < Level::KEEP_AND_HEAL) {
+    if log.is_empty && is_counted {
         LogFate::Deleted
     } else {
         LogFate::SetAside(reason)

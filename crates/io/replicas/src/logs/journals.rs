@@ -13,7 +13,7 @@ impl LogManager {
         Ok(&self.online(at)?.journal)
     }
 
-    /// Lets the journals take appends. Release 0.4 doesn't read them, so the cluster must be at level 5.
+    /// Lets the journals take appends. Until the broker has registered, the cluster's level may be too old for them.
     pub(crate) fn enable_journals(&self) {
         let online = self.directories.iter().filter_map(|data| data.online());
         online.for_each(|open| open.journal.enable());

@@ -177,11 +177,7 @@ impl ReplicaManager {
         (at, log): (usize, &SetAsideLog),
     ) -> Option<RecordsCopy> {
         let from = offsets.start;
-        let mut copy = copies.ask(peer, offsets.clone(), true).await?;
-        if copy.lost_below.is_none() {
-            // Release 0.3 shows its skipped offsets only among all records.
-            copy = copies.ask(peer, offsets, false).await?;
-        }
+        let mut copy = copies.ask(peer, offsets, true).await?;
         let headers = batches(&copy.records, Tail::Whole).flatten().map(|batch| batch.header);
         let skipped: Vec<_> = headers
             .filter(is_filler)
@@ -261,7 +257,7 @@ impl ReplicaManager {
     }
 }
 
-/// Release 0.3 doesn't tell, so it may have lost all records below its log start offset.
+/// A peer that doesn't tell may have lost all records below its log start offset.
 fn lost_below(copy: &RecordsCopy) -> Offset {
     Offset(copy.lost_below.unwrap_or(copy.log_start_offset))
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::levels::Level;
 use metadata::{LogFate, MOVE_UNCHECKED, StoredLog, TOPIC_REPLACED, fate_of, was_copied};
 use partition::{MovedLog, ReplicaState, SyncPromise};
 use storage::{DirectoryRemoval, KeptNote, SetAsideNote};
@@ -259,9 +258,7 @@ impl ReplicaManager {
 
     /// Whether this is the log of a moved replica, with neither offsets to check nor files with damaged bytes.
     fn is_spare(&self, directory: usize, log: &Retiring) -> bool {
-        // Release 0.2 answers no check.
-        let can_check = self.shared.image.load().level() >= Level::KEEP_AND_HEAL;
-        let is_checked = |note: &SetAsideNote| Some(note.moved?.end <= note.offsets?.log_start_offset || !can_check);
+        let is_checked = |note: &SetAsideNote| Some(note.moved?.end <= note.offsets?.log_start_offset);
         log.note.as_ref().and_then(is_checked) == Some(true) && !self.logs.may_have_damaged_bytes(directory, &log.name)
     }
 

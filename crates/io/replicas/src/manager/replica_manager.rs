@@ -9,7 +9,6 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
 use config::BrokerDefaults;
-use metadata::levels::Level;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use parking_lot::Mutex;
 use storage::SeenMetadata;
@@ -253,9 +252,7 @@ impl ReplicaManager {
                 .iter()
                 .for_each(|partition| partition.on_producer_ids_moved(image.next_producer_id()));
         }
-        if image.level() >= Level::JOURNAL {
-            self.logs.enable_journals();
-        }
+        self.logs.enable_journals();
         if self
             .applied
             .lock()

@@ -16,7 +16,7 @@ const PER_ROUND: usize = 16_384;
 const PER_WRITE: usize = 1_000;
 
 impl ReplicaManager {
-    /// Whether a directory gets summaries. Like its journal, they need level 5.
+    /// Whether a directory gets summaries. Like its journal, they begin when the broker has registered.
     pub(super) fn has_summaries(&self, directory: usize) -> bool {
         // The simulation has few logs, and must try this code.
         (self.logs.log_count(directory) >= LOGS_MIN || !self.pool.has_threads())
