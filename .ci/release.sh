@@ -298,7 +298,7 @@ section_kubernetes() {
   step 'stories with helm template' bash tests/kubernetes/run.sh --template
 }
 
-# Nodes of earlier releases and of this commit in one cluster, up and down under load. It builds each release once.
+# Nodes of the last release and of this commit in one cluster, up and down under load. It builds that release once.
 section_upgrade() {
   install git git
   use_shipped_binary

@@ -41,7 +41,7 @@ def arguments() -> argparse.ArgumentParser:
     add("--seed", type=int, help="repeats the order of the faults and of the load's phases (default: random)")
     add("--rate", type=positive, default=12, metavar="MB", help="MB a second of steady load; the disks take twice that (default: 12)")
     add("--cores", type=positive, default=0.6, help="CPU quota of each node (default: %(default)s)")
-    add("--first-binary", type=Path, metavar="PATH", help="the release that the nodes begin with (default: builds 0.4)")
+    add("--first-binary", type=Path, metavar="PATH", help="the release that the nodes begin with (default: builds 0.5)")
     add("--report", type=Path, default="klamm-soak.html", metavar="FILE", help="where the report goes (default: %(default)s)")
     add("--keep-logs", action="store_true", help="also keep the logs of a run that passes")
     add("--inside", action="store_true", help=argparse.SUPPRESS)
@@ -64,9 +64,9 @@ def obstacle(plan: Plan, report: Path) -> str | None:
 
 
 def earlier_release() -> Path:
-    built = subprocess.run(["bash", ROOT / "tests/upgrade/build-release.sh", "0.4"], stdout=subprocess.PIPE, text=True)
+    built = subprocess.run(["bash", ROOT / "tests/upgrade/build-release.sh", "0.5"], stdout=subprocess.PIPE, text=True)
     if built.returncode:
-        sys.exit("failed to build release 0.4. Give its binary with --first-binary.")
+        sys.exit("failed to build release 0.5. Give its binary with --first-binary.")
     return Path(built.stdout.strip())
 
 

@@ -1,14 +1,10 @@
 #!/usr/bin/env bash
-# build-release.sh RELEASE: builds the binary of an earlier release from the history of this clone, and prints its path. A later call
+# build-release.sh RELEASE: builds the binary of the last release from the history of this clone, and prints its path. A later call
 # finds it in the target folder. The crates of Klamm are not optimised in it, so it is for tests only.
 set -euo pipefail
 case ${1:-} in
-  0.1) commit=718497d59676d5d846cbe3243d74c1769da7428b ;;
-  0.2) commit=b9f9fc61f1b192e34cf73ec3b4cd907fb3bede0f ;;
-  0.3) commit=8d80b88c0fac68d5f7d9dce79c262e049e379e42 ;;
-  0.4) commit=a788d5ab0cf35197f7e98c0dc8c6a814232f8cbd ;;
   0.5) commit=de4b2a6f1966a3c40d89c4969f3ebe3fe4f5be3a ;;
-  *) echo "usage: $0 0.1 | 0.2 | 0.3 | 0.4 | 0.5" >&2 && exit 2 ;;
+  *) echo "usage: $0 0.5" >&2 && exit 2 ;;
 esac
 
 cd "$(dirname "$0")/../.."

@@ -1,23 +1,18 @@
 #!/usr/bin/env bash
-# Runs nodes of earlier releases and of KLAMM_BIN in one cluster. First the steps of docs/guide/upgrade.md from the last release,
-# then random swaps with each release under load.
+# Runs nodes of the last release and of KLAMM_BIN in one cluster. First the steps of docs/guide/upgrade.md, then random swaps under load.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 : "${KLAMM_BIN:?must be the absolute path of the binary under test}"
 KLAMM_LAST_RELEASE=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.5)}
-KLAMM_RELEASE_WITHOUT_UNDO=$(bash tests/upgrade/build-release.sh 0.3)
-export KLAMM_LAST_RELEASE KLAMM_RELEASE_WITHOUT_UNDO
+export KLAMM_LAST_RELEASE
 
 cargo xtask test cluster releases::upgrade:: -- --ignored
 
 # After a failure, the history and the nodes' logs stay in this folder.
 out=$(mktemp -d)
-swap() { "$KLAMM_BIN" verify --chaos swap --other-binary "$other" --rate 500 "$@"; }
-for release in 0.1 0.2 0.3 0.4 0.5; do
-  other=$(bash tests/upgrade/build-release.sh $release)
-  # With more swaps than nodes, some go down.
-  swap --faults 8 --every 1s --seed 1 --out "$out/swaps-$release"
-done
+swap() { "$KLAMM_BIN" verify --chaos swap --other-binary "$KLAMM_LAST_RELEASE" --rate 500 "$@"; }
+# With more swaps than nodes, some go down.
+swap --faults 8 --every 1s --seed 1 --out "$out/swaps"
 
 if swap --duration 1s --every 1h --out "$out/none" >"$out/none.log" 2>&1 || ! grep -q 'before a node changed its binary' "$out/none.log"; then
   cat "$out/none.log"
@@ -25,4 +20,4 @@ if swap --duration 1s --every 1h --out "$out/none" >"$out/none.log" 2>&1 || ! gr
   exit 1
 fi
 rm -rf "$out"
-echo "7 passed, 0 failed"
+echo "3 passed, 0 failed"

@@ -17,7 +17,7 @@ const SECONDS: u64 = 60;
 const EVENTS_END: i64 = 80;
 
 /// Commands, each with the lines that it must print.
-type Answers = BTreeMap<String, Vec<String>>;
+pub(super) type Answers = BTreeMap<String, Vec<String>>;
 
 #[test]
 fn data_of_release_0_1_is_whole_after_a_clean_stop() {
@@ -41,7 +41,9 @@ fn data_of_release_0_2_is_whole_after_a_kill() {
 
 #[test]
 fn data_of_release_0_3_is_whole_after_a_clean_stop() {
-    check_level_3(&upgrade(with_acls(), "0.3/clean.tar.gz"));
+    let cluster = upgrade(with_acls(), "0.3/clean.tar.gz");
+    check_level_3(&cluster);
+    check_undo_is_off_until_it_is_set(&cluster);
 }
 
 #[test]
@@ -122,28 +124,16 @@ fn check_level_4(cluster: &Cluster) {
     }
 }
 
-#[test]
-fn share_groups_store_nothing_until_the_upgrade_is_finished() {
-    let (mut cluster, answers) = unpack(with_acls(), "0.2/clean.tar.gz");
-    start(&mut cluster, &answers);
-    let reset = "group reset-offsets workers --share -t events --to-earliest --execute";
-    let take = "consume events --share -g workers -n 1";
-    let stored = || {
-        [
-            run(&cluster, "kafka-groups --list"),
-            run(&cluster, "kafka-topics --list"),
-        ]
-    };
-    let before = stored();
-    for command in [reset, take] {
-        let output = cluster.klamm(&command.split(' ').collect::<Vec<_>>()).unwrap();
-        assert!(!output.status.success(), "{command}: {output:?}");
-    }
-    assert_eq!(stored(), before);
-
-    run(&cluster, "cluster upgrade finish --yes");
-    run(&cluster, reset);
-    assert_eq!(run(&cluster, take).len(), 1);
+fn check_undo_is_off_until_it_is_set(cluster: &Cluster) {
+    run(cluster, "topic delete before");
+    run(
+        cluster,
+        "config alter broker --default --config klamm.undo.keep.ms=86400000",
+    );
+    run(cluster, "topic delete after");
+    let kept = run(cluster, "topic list --deleted");
+    let is_kept = |topic: &str| kept.iter().any(|line| line.starts_with(topic));
+    assert!(is_kept("after") && !is_kept("before"), "{kept:?}");
 }
 
 #[test]
@@ -171,28 +161,6 @@ fn a_cluster_of_release_0_2_moves_no_replica_until_its_operator_allows_it() {
     wait_until("a move", SECONDS, || Ok(has_replicas(&cluster, 2)?.then_some(()))).unwrap();
 }
 
-#[test]
-fn below_level_3_only_cordon_resume_and_a_plain_drain_work() {
-    let (mut cluster, answers) = unpack(ClusterBuilder::new(2).voters(1), "0.2/clean.tar.gz");
-    start(&mut cluster, &answers);
-    cluster.nodes()[1].wait_until_ready(SECONDS).unwrap();
-    for job in ["maintenance 1", "replace 1 2", "drain 1 --remove", "balance"] {
-        let line = format!("cluster {job} --yes");
-        let error = cluster.klamm_json(&Vec::from_iter(line.split(' '))).unwrap_err();
-        assert!(error.to_string().contains("upgrade finish"), "{error}");
-    }
-    run(&cluster, "cluster cordon 2 --yes");
-    cluster.create_topic(&TopicSpec::new("both", 1, 2)).unwrap_err();
-    run(&cluster, "cluster resume 2 --yes");
-    let unasked = cluster.klamm_json(&["cluster", "drain", "1"]).unwrap_err();
-    assert!(unasked.to_string().contains("add --yes"), "{unasked}");
-    run(&cluster, "cluster drain 1 --yes");
-    wait_until("an empty broker", SECONDS, || {
-        Ok((!has_replicas(&cluster, 1)?).then_some(()))
-    })
-    .unwrap();
-}
-
 fn has_replicas(cluster: &Cluster, broker: i32) -> anyhow::Result<bool> {
     let metadata = cluster.metadata(None)?;
     let mut partitions = metadata.topics().iter().flat_map(|topic| topic.partitions());
@@ -215,6 +183,9 @@ fn with_registry() -> ClusterBuilder {
 fn upgrade(builder: ClusterBuilder, archive: &str) -> Cluster {
     let (mut cluster, mut answers) = unpack(builder, archive);
     start(&mut cluster, &answers);
+    // The node has raised an older level by itself.
+    let versions = run(&cluster, "cluster versions").join("\n");
+    assert!(versions.contains("The cluster is at level 5."), "{versions}");
     repeat_last_batch(&cluster);
     compare(&cluster, &answers);
     write_on(&cluster, "before", EVENTS_END);
@@ -232,7 +203,7 @@ fn upgrade(builder: ClusterBuilder, archive: &str) -> Cluster {
     cluster
 }
 
-fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answers) {
+pub(super) fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answers) {
     // Offsets and producers must not expire, however old the archive is.
     let cluster = builder
         .property("offsets.retention.minutes", "2147483647")
@@ -269,7 +240,7 @@ fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answers) {
 }
 
 /// Starts the node, and waits until it leads its partitions and has loaded the groups and transactions.
-fn start(cluster: &mut Cluster, answers: &Answers) {
+pub(super) fn start(cluster: &mut Cluster, answers: &Answers) {
     cluster.start_all().unwrap();
     cluster.nodes()[0].wait_until_ready(SECONDS).unwrap();
     for topic in ["events", "table", "__consumer_offsets"] {
@@ -312,7 +283,7 @@ fn run(cluster: &Cluster, command: &str) -> Vec<String> {
     lines
 }
 
-fn compare(cluster: &Cluster, answers: &Answers) {
+pub(super) fn compare(cluster: &Cluster, answers: &Answers) {
     for (command, expected) in answers {
         assert_eq!(&run(cluster, command), expected, "{command}");
     }

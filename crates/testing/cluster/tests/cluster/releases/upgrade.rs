@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 use anyhow::ensure;
 use cluster::{Cluster, ClusterBuilder, Node, TopicSpec, Workload, WorkloadSpec, klamm_binary, wait_until};
 
+use super::released_data;
 use crate::faults::journal::{assert_records_return, with_records_only_in_journals};
-use crate::mirrors::sites::{Site, nodes};
 use crate::{PARTITIONS, TOPIC, verify};
 
 const SECONDS: u64 = 60;
@@ -34,7 +34,7 @@ fn isolated_roles_go_up_back_and_up_for_good() {
 fn a_mistaken_start_of_the_last_release_after_a_power_cut_loses_nothing() {
     let mut cluster = with_records_only_in_journals();
     for id in 1..=3 {
-        start(&mut cluster, id, &release_in("KLAMM_LAST_RELEASE"));
+        start(&mut cluster, id, &last_release());
     }
     for id in 1..=3 {
         let node = cluster.node(id).unwrap();
@@ -44,58 +44,83 @@ fn a_mistaken_start_of_the_last_release_after_a_power_cut_loses_nothing() {
     assert_records_return(&mut cluster);
 }
 
-/// It waits for the default of `file.delete.delay.ms`, because an explicit value would also limit the time of undo.
-#[test]
-#[ignore = "needs the binary of release 0.3"]
-fn a_deletion_frees_the_space_until_the_operator_turns_undo_on() {
-    let mut site = Site(
-        nodes(1)
-            .property("log.retention.ms", "-1")
-            .binary(&release_in("KLAMM_RELEASE_WITHOUT_UNDO"))
-            .start()
-            .unwrap(),
-    );
-    for topic in ["gone-early", "gone-late", "kept"] {
-        site.0.create_topic(&TopicSpec::new(topic, 1, 1)).unwrap();
-        site.write((topic, 0), "apple");
-    }
-    let directory = site.0.nodes()[0].log_dir();
-    let logs_to_free = || {
-        let entries = std::fs::read_dir(&directory).unwrap().flatten();
-        entries
-            .filter(|it| it.file_name().to_string_lossy().starts_with("gone-"))
-            .count()
-    };
-    assert_eq!(logs_to_free(), 2);
-    site.0.terminate(1).unwrap();
-    start(&mut site.0, 1, &klamm_binary().unwrap());
-    wait_for_versions(&site.0, "All nodes support it");
-    site.run("topic delete gone-early");
-    site.spawn("cluster upgrade finish")
-        .input("yes\n")
-        .end(0, "klamm.undo.keep.ms");
-    wait_for_versions(&site.0, "The cluster is at level 6.");
-    site.run("topic delete gone-late");
-
-    site.run("config alter broker --default --config klamm.undo.keep.ms=86400000");
-    site.run("topic delete kept");
-    site.comes_to_say("topic list --deleted", "kept");
-    assert!(!site.run("topic list --deleted").contains("gone-"));
-    wait_until("the space to be free", 2 * SECONDS, || {
-        Ok((logs_to_free() == 0).then_some(()))
-    })
-    .unwrap();
-    site.run("topic undelete kept");
-    site.comes_to_have(("kept", 0), "0:apple");
+/// Node 1 has the data of release 0.2 and runs the last release, so the cluster is still at level 2. Node 2 is a broker.
+fn unfinished_upgrade() -> (Cluster, released_data::Answers) {
+    let builder = ClusterBuilder::new(2).voters(1).binary(&last_release());
+    released_data::unpack(builder, "0.2/clean.tar.gz")
 }
 
-fn release_in(variable: &str) -> PathBuf {
-    PathBuf::from(std::env::var_os(variable).unwrap_or_else(|| panic!("{variable} is not set")))
+#[test]
+#[ignore = "needs the binary of the last release"]
+fn the_first_new_node_has_an_unfinished_upgrade_finished_and_can_roll_back() {
+    let (mut cluster, answers) = unfinished_upgrade();
+    released_data::start(&mut cluster, &answers);
+    cluster.nodes()[1].wait_until_ready(SECONDS).unwrap();
+    wait_for_versions(&cluster, "The cluster is at level 2.");
+    let (new, old) = (klamm_binary().unwrap(), last_release());
+    for (id, binary) in [(2, &new), (1, &new), (1, &old), (2, &old)] {
+        cluster.terminate(id).unwrap();
+        start(&mut cluster, id, binary);
+        for node in cluster.nodes() {
+            node.wait_until_ready(SECONDS).unwrap();
+        }
+        wait_for_versions(&cluster, "The cluster is at level 5.");
+        assert_eq!(cluster.describe().unwrap()["balance"]["policy"], "leaders");
+    }
+    released_data::compare(&cluster, &answers);
+}
+
+#[test]
+#[ignore = "needs the binary of the last release"]
+fn a_stopped_old_broker_delays_the_raise_only_until_the_controller_is_upgraded() {
+    let (mut cluster, answers) = unfinished_upgrade();
+    let new = klamm_binary().unwrap();
+    // Without its role, broker 1 stays registered with release 0.2.
+    let first = &cluster.nodes()[0];
+    let path = first.properties_path();
+    let combined = std::fs::read_to_string(&path).unwrap();
+    let is_of_role = |line: &&str| {
+        ["process.roles", "listeners", "advertised.", "inter.broker."]
+            .iter()
+            .any(|key| line.starts_with(key))
+    };
+    let others = Vec::from_iter(combined.lines().filter(|line| !is_of_role(line))).join("\n");
+    let port = first.ports().controller;
+    std::fs::write(
+        &path,
+        format!("{others}\nprocess.roles=controller\nlisteners=CONTROLLER://127.0.0.1:{port}\n"),
+    )
+    .unwrap();
+    cluster.restart(1).unwrap();
+    start(&mut cluster, 2, &new);
+    let waiting = &cluster.nodes()[1];
+    waiting
+        .wait_for_log("broker 1 is registered with release 0.2", SECONDS)
+        .unwrap();
+    let (status, reasons) = waiting.http_get("/ready").unwrap();
+    assert!(
+        status == 503 && reasons.contains("format level is too old"),
+        "{reasons}"
+    );
+
+    cluster.terminate(1).unwrap();
+    start(&mut cluster, 1, &new);
+    cluster.nodes()[1].wait_until_ready(SECONDS).unwrap();
+
+    cluster.terminate(1).unwrap();
+    cluster.terminate(2).unwrap();
+    std::fs::write(&path, combined).unwrap();
+    released_data::start(&mut cluster, &answers);
+    released_data::compare(&cluster, &answers);
+}
+
+fn last_release() -> PathBuf {
+    PathBuf::from(std::env::var_os("KLAMM_LAST_RELEASE").expect("KLAMM_LAST_RELEASE is set"))
 }
 
 /// Runs the whole upgrade. After it is finished, the nodes in `returning` must refuse to run with the old binary.
 fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
-    let old = release_in("KLAMM_LAST_RELEASE");
+    let old = last_release();
     let new = klamm_binary().unwrap();
     let mut cluster = builder.binary(&old).start().unwrap();
     cluster.create_topic(&TopicSpec::new(TOPIC, PARTITIONS, 3)).unwrap();
