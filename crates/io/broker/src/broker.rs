@@ -89,7 +89,7 @@ impl Broker {
             &reader,
             &controllers,
             (&groups, &registry),
-            (&share_groups, &share_state, &share_leaders),
+            (&share_groups, &share_leaders),
             (&environment.dialer, &environment.security.broker_client),
         );
         let departures = Departures::new(&environment, &shared, &metrics);

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use metadata::MetadataImage;
 use metadata::control::SMALL_MOVE_BYTES;
-use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::{LoadReport, ReplicaSize};
 use metadata::record::uuid_bytes;
@@ -59,7 +58,7 @@ pub(crate) async fn report_loads(broker: Arc<BrokerContext>) {
 
 fn is_due(broker: &BrokerContext, last: Option<&Reported>) -> bool {
     let (image, local) = (broker.shared.image.load(), broker.shared.local);
-    if image.level() < Level::BALANCE || !image.is_active(local) {
+    if !image.is_active(local) {
         return false;
     }
     let Some(last) = last else { return true };

@@ -3,24 +3,17 @@
 use std::time::Duration;
 
 use rpc::proto::QuorumStatusReply;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use crate::context::NodeContext;
 
 const CATCH_UP: Duration = Duration::from_secs(1);
-/// A controller of release 0.3 names no offset. A heartbeat of at most this age stands in.
-const HEARTBEAT_AGE: Duration = Duration::from_secs(2);
 
 impl NodeContext {
     /// Waits briefly for the metadata that the active controller had at this reply. Returns whether it has arrived.
     pub async fn catches_up_with(&self, status: &QuorumStatusReply) -> bool {
         let Some(offset) = status.metadata_offset else {
-            let now = Instant::now();
-            let confirmed = self
-                .shared
-                .confirmation
-                .wait_for(now.checked_sub(HEARTBEAT_AGE).unwrap_or(now));
-            return timeout(CATCH_UP, confirmed).await.unwrap_or(false);
+            return false;
         };
         let has_arrived = || self.shared.image.load().offset().0 >= offset;
         let mut applied = self.applied.clone();

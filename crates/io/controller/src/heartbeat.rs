@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, OptionFuture};
 use metadata::BrokerRegistration;
-use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{
@@ -230,7 +229,7 @@ impl Controller {
         let is_known =
             |id: &PartitionId| TopicIdPartition::try_from(id).is_ok_and(|id| registration.full_replicas.contains(&id));
         let is_news = !heartbeat.full_replicas.iter().all(is_known) || heartbeat.not_full_replicas.iter().any(is_known);
-        if is_news && self.image().level() >= Level::BROKER_MARKS {
+        if is_news {
             if let replica_count @ 1.. = heartbeat.full_replicas.len() {
                 tracing::info!(%broker, replica_count, "a broker reported replicas on a full or stalled disk");
             }

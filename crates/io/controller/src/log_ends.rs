@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::control::{awaiting_unclean_election, has_enough_reports, leaderless_of};
-use metadata::levels::{Level, Release};
 use metadata::proto::control_request::Request;
 use metadata::proto::{ElectLastKnownRequest, ElectLeadersRequest, LastKnownItem, LogEndReport, ReplicaLogEnd};
 use metadata::{BrokerRegistration, MetadataImage};
@@ -180,9 +179,7 @@ fn awaited(
     }
     let is_awaited = |broker: &&Arc<BrokerRegistration>| {
         let is_current = |it: &LogEndReport| it.broker_id == broker.id.0 && it.broker_epoch == broker.epoch.0;
-        // Earlier releases only report for the last known ELR.
-        let will_report = || Release::from_features(&broker.features).newest >= Level::RECOVERY;
-        broker.fenced || (!reports.iter().any(is_current) && will_report())
+        broker.fenced || !reports.iter().any(is_current)
     };
     candidates.into_iter().filter(is_awaited).map(|it| it.id.0).collect()
 }

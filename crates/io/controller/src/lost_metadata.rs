@@ -37,7 +37,7 @@ impl Controller {
     }
 }
 
-/// Describes the evidence for a loss. Brokers before release 0.3 send no positions, and aren't checked.
+/// Describes the evidence for a loss.
 fn loss(image: &MetadataImage, broker: BrokerId, hello: &SessionHello) -> Option<String> {
     let end = image.offset().0;
     if let Some(seen) = hello.seen.iter().find(|seen| !image.continues(**seen)) {

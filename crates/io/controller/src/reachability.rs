@@ -11,7 +11,6 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::levels::Level;
 use metadata::proto::BrokerReachabilityRequest;
 use metadata::proto::control_request::Request;
 use metadata::{AdvertisedAddress, BrokerRegistration, addresses_to_try};
@@ -65,7 +64,6 @@ impl Controller {
             return;
         };
         match self.try_address(broker.id, &address).await {
-            DialOutcome::Refused if self.image().level() < Level::BROKER_MARKS => self.report(broker, &address, false),
             DialOutcome::Refused => {
                 self.report(broker, &address, true);
                 self.mark(broker, true).await;
@@ -85,8 +83,7 @@ impl Controller {
     fn witnesses(&self, broker: &BrokerRegistration) -> Vec<Arc<BrokerRegistration>> {
         let image = self.image();
         let probes = |other: &&Arc<BrokerRegistration>| other.id != broker.id && other.is_active();
-        let brokers = image.brokers().filter(|_| image.level() >= Level::HOSTS);
-        brokers.filter(probes).cloned().collect()
+        image.brokers().filter(probes).cloned().collect()
     }
 
     async fn others_accept(&self, broker: &BrokerRegistration) -> bool {

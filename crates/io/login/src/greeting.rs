@@ -11,8 +11,7 @@
 //! server  "-" and the reason                       if the server refuses the caller
 //! ```
 //!
-//! Each message is a frame without a Kafka header. On a PLAINTEXT listener without a secret there is no greeting, as in
-//! Klamm 0.1.
+//! Each message is a frame without a Kafka header. On a PLAINTEXT listener without a secret there is no greeting.
 
 use std::io;
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use coordinators::GroupCoordinator;
 use futures::future::BoxFuture;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::Mutex;
-use queues::{ShareGroups, ShareLeaders, ShareStateClient};
+use queues::{ShareGroups, ShareLeaders};
 use registry::Registry;
 use replicas::{BrokerShared, ControllerClient, ImageListener, LogReader, ReplicaManager};
 use tokio::sync::watch;
@@ -38,7 +38,6 @@ pub struct Mirrors {
     pub(super) controllers: Arc<ControllerClient>,
     pub(super) groups: Arc<GroupCoordinator>,
     pub(super) share_groups: Arc<ShareGroups>,
-    pub(super) share_state: Arc<ShareStateClient>,
     pub(super) share_leaders: Arc<ShareLeaders>,
     pub(super) registry: Arc<Registry>,
     /// Set at the start. It is weak, because the broker holds the mirrors.
@@ -61,7 +60,7 @@ impl Mirrors {
         reader: &Arc<LogReader>,
         controllers: &Arc<ControllerClient>,
         (groups, registry): (&Arc<GroupCoordinator>, &Arc<Registry>),
-        (share_groups, share_state, share_leaders): (&Arc<ShareGroups>, &Arc<ShareStateClient>, &Arc<ShareLeaders>),
+        (share_groups, share_leaders): (&Arc<ShareGroups>, &Arc<ShareLeaders>),
         (dialer, connector): (&Arc<dyn Dialer>, &Connector),
     ) -> Arc<Self> {
         Arc::new(Self {
@@ -72,7 +71,6 @@ impl Mirrors {
             controllers: Arc::clone(controllers),
             groups: Arc::clone(groups),
             share_groups: Arc::clone(share_groups),
-            share_state: Arc::clone(share_state),
             share_leaders: Arc::clone(share_leaders),
             registry: Arc::clone(registry),
             offsets_topic: OnceLock::new(),

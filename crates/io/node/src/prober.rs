@@ -79,14 +79,14 @@ impl Prober {
         }
     }
 
-    /// A broker without metadata probes at any level, because the active controller's port may keep it from getting
-    /// any. Below level 4 the voters make no reports, so its report has no effect.
+    /// A node probes once its metadata shows a cluster that it serves. A broker without metadata probes too, because the
+    /// active controller's port may keep it from getting any.
     fn may_probe(&self) -> bool {
         let images = self.controller.as_ref().map(|controller| controller.quorum().images());
         let of_broker = self.broker.get().map(|broker| broker.shared.image.load_full());
         let is_blank = images.is_none() && of_broker.as_ref().is_some_and(|image| image.cluster_id().is_none());
         let of_controller = images.map(|images| images.borrow().image.level());
-        is_blank || of_controller.max(of_broker.map(|image| image.level())) >= Some(Level::HOSTS)
+        is_blank || of_controller.max(of_broker.map(|image| image.level())) >= Some(Level::OLDEST)
     }
 
     /// A broker that probes nobody vouches for itself, so that a freeze still leaves it in doubt.

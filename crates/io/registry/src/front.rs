@@ -59,7 +59,7 @@ impl Registry {
         })
     }
 
-    /// Asks the leader what another registry has stored, and this one can't serve. It needs level 5.
+    /// Asks the leader what another registry has stored, and this one can't serve.
     pub fn unserved(&self) -> BoxFuture<'_, Result<Vec<UnservedSchema>, Unavailable>> {
         Box::pin(async move { Ok(self.ask(&Call::Unserved(NoArguments {})).await?.unserved) })
     }

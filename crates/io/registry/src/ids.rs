@@ -7,7 +7,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use metadata::MetadataImage;
-use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::{KeptTopic, StoreSchemaIdRequest};
 use metadata::schemas::is_registrys;
@@ -27,7 +26,7 @@ pub(crate) async fn store(image: &MetadataImage, controllers: &ControllerClient,
     if bugs::is_planted(bugs::Bug::SchemaIdFromLiveSchemas) || bugs::is_planted(bugs::Bug::SchemaAnsweredBeforeCommit) {
         return Ok(());
     }
-    if image.level() < Level::RECOVERY || id <= image.schema_ids().highest_id {
+    if id <= image.schema_ids().highest_id {
         return Ok(());
     }
     let request = Request::StoreSchemaId(StoreSchemaIdRequest { id });
@@ -52,8 +51,7 @@ pub(crate) async fn keep_storing(shard: Weak<Shard>, shared: Arc<BrokerShared>, 
 async fn leave_gap(shard: Arc<Shard>, shared: &BrokerShared) -> Result<(), ErrorCode> {
     let (image, topic) = (shared.image.load_full(), shard.id.topic_id);
     // After a failover, a record that no client has asked for would stand in the way back.
-    let may_write = image.level() >= Level::RECOVERY
-        && is_registrys(&image, TOPIC)
+    let may_write = is_registrys(&image, TOPIC)
         && image
             .mirror_topic(topic)
             .is_none_or(|it| it.is_stopped() && !it.is_forced());
@@ -74,7 +72,7 @@ pub(crate) fn missing_gap(image: &MetadataImage, topic: TopicId, state: &State) 
         point: &it.point,
         number: it.number,
     });
-    // Before level 5, the mirror's state and the kept topic are the only traces of a loss.
+    // Of a loss before level 5, the mirror's state and the kept topic are the only traces.
     let forced = image.mirror_topic(topic).filter(|it| it.is_forced());
     let unknown = (ids.unknown_ids_ms != 0)
         .then_some(ids.unknown_ids_ms)

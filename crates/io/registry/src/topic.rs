@@ -5,7 +5,6 @@ use std::time::Duration;
 use config::TopicSettings;
 use coordinators::{create_topic, setting};
 use metadata::MetadataImage;
-use metadata::levels::Level;
 use metadata::proto::CreateTopicItem;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
@@ -28,13 +27,11 @@ pub(crate) fn partition_id(image: &MetadataImage) -> Option<TopicIdPartition> {
 }
 
 impl Registry {
-    /// Refuses a cluster whose brokers may lack the registry, and a topic that would lose or reorder schemas.
+    /// Refuses a broker without metadata, and a topic that would lose or reorder schemas.
     pub(crate) fn check_usable(&self) -> Result<(), Unavailable> {
         let image = self.image();
-        if image.level() < Level::HOSTS {
-            return Err(Unavailable(
-                "the cluster's upgrade isn't finished; run `klamm cluster upgrade finish`".to_owned(),
-            ));
+        if image.cluster_id().is_none() {
+            return Err(Unavailable("this broker has no metadata yet".to_owned()));
         }
         let Some(topic) = image.topic(TOPIC) else {
             return Ok(());

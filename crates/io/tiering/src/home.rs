@@ -11,7 +11,6 @@ use ::tier::proto::NextStep;
 use ::tier::proto::round_call::Step;
 use bucket::BucketError;
 use metadata::control::bucket_feature;
-use metadata::levels::Level;
 use tokio::time::{Instant, sleep};
 use types::Backoff;
 
@@ -109,7 +108,7 @@ async fn find_or_found(tier: &Arc<Tier>) -> Result<(), Failure> {
     }
     let mut asked = Vec::new();
     for broker in image.brokers() {
-        if image.level() >= Level::HOSTS && broker.is_active() && broker.features.contains(&bucket_feature()) {
+        if broker.is_active() && broker.features.contains(&bucket_feature()) {
             asked.push(broker.id);
         }
     }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{ChangeBucketRequest, MarkProposal, TierMark};
@@ -45,24 +44,12 @@ impl Tier {
         self.propose(vec![(epoch, mark)]).await == [true]
     }
 
-    /// Waits until the cluster has a generation, and asks for one if its level allows that.
+    /// Waits until the cluster has a generation, and asks for one.
     pub(super) async fn await_generation(&self) {
         self.publisher.unfenced().await;
-        let mut changes = self.publisher.subscribe();
-        loop {
-            let image = self.image();
-            if image.bucket().is_some() {
-                return self.report("level", None);
-            }
-            if image.level() < Level::BUCKET {
-                let reason = "the bucket isn't used before `klamm cluster upgrade finish`".to_owned();
-                self.report("level", Some(reason));
-                // The publisher owns the sender, so this can't fail.
-                let _ = changes.changed().await;
-            } else {
-                self.propose(Vec::new()).await;
-                sleep(PAUSE).await;
-            }
+        while self.image().bucket().is_none() {
+            self.propose(Vec::new()).await;
+            sleep(PAUSE).await;
         }
     }
 }

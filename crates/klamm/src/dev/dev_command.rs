@@ -15,7 +15,7 @@ use terminal::local_security::{self, ADMIN, LocalSecurity};
 use terminal::output::{note, report_error};
 use terminal::stop_signal::StopSignal;
 
-use super::dev_registry::{self, DevRegistry, RegistryArguments};
+use super::dev_registry::{DevRegistry, RegistryArguments};
 use super::operations::{Operations, PausedNodes};
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
 use super::{control, dev_bucket, dev_console, ephemeral, relay, secure_clients};
@@ -167,10 +167,9 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     let console = has_console.then(|| dev_console::start(arguments.console_port, &connection));
     let console = console.transpose()?;
     let link = console.as_ref().map(Console::link);
-    // Scripts, and users of a cluster from an earlier release, may start their own registry on the usual port next.
-    let is_old = registry.is_some() && has_run && dev_registry::needs_upgrade(&connection)?;
+    // Scripts may start their own registry on the usual port next.
     // If another cluster has the brokers' usual port, its clients must not find this cluster's registry.
-    let wants_usual_port = !(arguments.quiet || arguments.free_ports || is_old || has_other_port);
+    let wants_usual_port = !(arguments.quiet || arguments.free_ports || has_other_port);
     let paused = PausedNodes::default();
     let registry = registry
         .map(|it| it.start(wants_usual_port, paused.clone()))

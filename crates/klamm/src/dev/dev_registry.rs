@@ -4,14 +4,9 @@
 //! So the address outlives a killed node, and no node can fail because another program has taken the usual port.
 
 use std::net::{self, SocketAddr};
-use std::time::Duration;
 
-use admin::brokers::Brokers;
-use admin::cluster::Versions;
-use admin::connection::Connection;
 use anyhow::{Context as _, Result};
 use clap::Args;
-use metadata::levels::Level;
 use processes::Layout;
 use terminal::output::note;
 
@@ -22,8 +17,6 @@ const USUAL_PORT: u16 = 8081;
 const LISTENER_KEY: &str = "klamm.schema.registry.listener";
 /// After an override of one of these keys, only the user knows the registry's address, or whether it needs TLS.
 const DECIDING_KEYS: [&str; 3] = [LISTENER_KEY, "listeners", "listener.security.protocol.map"];
-/// The time limit for the request for the cluster's level.
-const LEVEL_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub(super) struct RegistryArguments {
@@ -94,20 +87,6 @@ impl DevRegistry {
         relay::start(listener, self.nodes, paused)?;
         Ok(url)
     }
-}
-
-/// Whether the cluster reports a level that has no registry. It then prints what to do.
-pub(super) fn needs_upgrade(connection: &Connection) -> Result<bool> {
-    let patient = connection.redirected(connection.bootstrap(), LEVEL_WITHIN);
-    let ask = async { Versions::ask(&mut Brokers::reach(&patient).await?).await };
-    let versions = terminal::program::runtime()?.block_on(ask);
-    let is_old = versions.is_ok_and(|versions| Level(versions.level) < Level::HOSTS);
-    if is_old {
-        note(
-            "note: the data is from an earlier release. The schema registry works after `klamm cluster upgrade finish`.",
-        );
-    }
-    Ok(is_old)
 }
 
 fn bind(port: u16) -> Result<net::TcpListener> {

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use config::{StreamsConfig, metadata_version};
 
 use crate::image::MetadataImage;
-use crate::levels::Level;
 use crate::proto::FeatureLevel;
 
 /// The feature that enables consumer groups (KIP-848).
@@ -30,9 +29,6 @@ pub struct KafkaFeature {
     pub max: u16,
     /// Whether the feature's level can be changed. If not, the level is always `max`.
     pub settable: bool,
-    /// The lowest format level of the cluster that allows this feature. At lower format levels the feature is disabled,
-    /// because nodes of an older release may not support it.
-    pub since: Level,
 }
 
 /// All supported features, ordered by name.
@@ -42,21 +38,18 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
         min: 0,
         max: 1,
         settable: false,
-        since: Level::FIRST,
     },
     KafkaFeature {
         name: GROUP_VERSION,
         min: 0,
         max: 1,
         settable: true,
-        since: Level::FIRST,
     },
     KafkaFeature {
         name: "kraft.version",
         min: 0,
         max: 1,
         settable: false,
-        since: Level::FIRST,
     },
     // Only a label. Klamm's own metadata records have a separate version, which isn't visible to clients.
     KafkaFeature {
@@ -64,28 +57,24 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
         min: metadata_version::LOWEST,
         max: metadata_version::HIGHEST,
         settable: true,
-        since: Level::FIRST,
     },
     KafkaFeature {
         name: SHARE_VERSION,
         min: 0,
         max: 2,
         settable: true,
-        since: Level::KEEP_AND_HEAL,
     },
     KafkaFeature {
         name: STREAMS_VERSION,
         min: 0,
         max: 1,
         settable: true,
-        since: Level::KEEP_AND_HEAL,
     },
     KafkaFeature {
         name: TRANSACTION_VERSION,
         min: 0,
         max: 2,
         settable: true,
-        since: Level::TRANSACTIONS,
     },
 ];
 
@@ -156,9 +145,7 @@ impl KafkaFeature {
     /// The feature's level in this cluster; 0 means disabled.
     #[must_use]
     pub fn level(&self, image: &MetadataImage) -> u16 {
-        if image.level() < self.since {
-            0
-        } else if self.settable {
+        if self.settable {
             image
                 .finalized_level(self.name)
                 .unwrap_or_else(|| self.default_level())

@@ -4,9 +4,7 @@
 //! registers the name of its inter-broker listener. A broker accepts connections from other brokers on every listener
 //! whose name any broker has registered in this way.
 //!
-//! The name is stored in the registration's list of features, because nodes of Klamm 0.1 keep that list unchanged.
-//! Those nodes would drop a new field of the registration. A new field may be written only after the cluster has been
-//! upgraded to Klamm's format level 2.
+//! The name is stored in the registration's list of features.
 
 use crate::image::{BrokerListener, BrokerRegistration, MetadataImage};
 use crate::proto::SupportedFeature;
@@ -23,7 +21,7 @@ pub fn inter_broker_feature(name: &str) -> SupportedFeature {
 }
 
 impl BrokerRegistration {
-    /// The broker's own inter-broker listener. A broker of release 0.1 doesn't register that listener's name. For such
+    /// The broker's own inter-broker listener. A registration that release 0.1 has stored lacks its name. For such
     /// a broker, returns the listener named `assumed`, or else the first listener.
     #[must_use]
     pub fn inter_broker_listener(&self, assumed: &str) -> Option<&BrokerListener> {

@@ -51,28 +51,10 @@ pub struct Level(pub u32);
 impl Level {
     /// The formats of release 0.1.
     pub const FIRST: Self = Self(1);
-    /// From this level on, the metadata records which replicas are in full log directories and which brokers refuse
-    /// connections.
-    pub const BROKER_MARKS: Self = Self(2);
-    /// From this level on, logs may hold transactions. Release 0.1 would show aborted records as committed.
-    pub const TRANSACTIONS: Self = Self(2);
-    /// From this level on, the metadata may hold ACLs, SCRAM credentials and delegation tokens.
-    pub const SECURITY: Self = Self(2);
-    /// From this level on, the metadata and the files hold what the promises KEEP and HEAL need. The logs of
-    /// coordinators may hold share groups and streams groups.
+    /// From this level on, replay lists the deleted topics.
     pub const KEEP_AND_HEAL: Self = Self(3);
-    /// From this level on, the cluster may copy topics from another one.
-    pub const MIRRORS: Self = Self(3);
-    /// From this level on, the cluster may keep records in a bucket.
-    pub const BUCKET: Self = Self(3);
-    /// From this level on, brokers have modes, and the controller moves replicas.
-    pub const BALANCE: Self = Self(3);
-    /// From this level on, the metadata holds what a cluster on separate hosts needs (promises REACH and TIME).
-    pub const HOSTS: Self = Self(4);
-    /// From this level on, the metadata holds what a recovery needs, such as the predecessors of a topic.
+    /// From this level on, replay remembers the mirror of a removed topic.
     pub const RECOVERY: Self = Self(5);
-    /// From this level on, acknowledged records may be only in a data directory's journal after a power cut.
-    pub const JOURNAL: Self = Self(5);
     /// From this level on, the metadata knows how current each replica is, and which records were deleted.
     pub const ELECTIONS: Self = Self(6);
     /// From this level on, a log may keep the states of idle producers in files of their own.

@@ -10,7 +10,6 @@ use types::TopicName;
 
 use crate::control::is_true;
 use crate::image::{BrokerRegistration, ConfigMap, MetadataImage};
-use crate::levels::Level;
 use crate::proto::{
     AlterConfigsItem, AlterConfigsRequest, ConfigAlteration, ConfigEntry, ConfigOperation, ConfigResourceType,
     SupportedFeature,
@@ -60,7 +59,7 @@ pub fn registry_of(broker: &BrokerRegistration, listener: &str) -> Option<(u16, 
 #[must_use]
 pub fn has_registry(image: &MetadataImage) -> bool {
     let mut features = image.brokers().flat_map(|broker| &broker.features);
-    image.level() >= Level::HOSTS && features.any(|feature| feature.name == FEATURE)
+    features.any(|feature| feature.name == FEATURE)
 }
 
 /// Whether this is the topic of Klamm's registry, which clients must not change.
@@ -136,11 +135,6 @@ pub(crate) fn check_configs(image: &MetadataImage, name: &TopicName, after: &Con
     let before = image.topic_config(name);
     let changed = after.iter().filter(|(key, value)| before.get(*key) != Some(*value));
     for (key, value) in changed.filter(|(key, _)| schema_key(key).is_some()) {
-        if image.level() < Level::HOSTS {
-            return Err(format!(
-                "{key} needs a finished upgrade: run `klamm cluster upgrade finish`"
-            ));
-        }
         if key == OWNED_KEY && name.as_str() != SCHEMAS_TOPIC {
             return Err(format!("{key} is only for the topic {SCHEMAS_TOPIC}"));
         }

@@ -213,11 +213,6 @@ impl GroupGap {
                 format!("it lacks the source's offset in {partition}, whose copy has stopped"),
                 "set that offset here with `klamm group reset-offsets`",
             ),
-            Self::Unstored(ErrorCode::UnsupportedVersion) => blocking(
-                subject,
-                "a share group's start offsets are copied only after this cluster's upgrade",
-                format!("run `klamm cluster upgrade finish`, {exclude}"),
-            ),
             Self::Unstored(ErrorCode::NonEmptyGroup) => waiting(
                 subject,
                 "it lacks start offsets, which can't be set while it has members here",

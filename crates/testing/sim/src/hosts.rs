@@ -69,7 +69,7 @@ impl Host {
         Self {
             disk: MemoryFileSystem::new(),
             release: if scenario.starts_old {
-                Release::first()
+                Release::previous()
             } else {
                 Release::current()
             },

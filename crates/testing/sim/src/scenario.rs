@@ -57,7 +57,7 @@ pub struct Scenario {
     pub synced: bool,
     /// Whether other topics are created and deleted during the run.
     pub churn: bool,
-    /// Whether the nodes start with Klamm's first release instead of the current one.
+    /// Whether the nodes start with the previous release instead of the current one.
     pub starts_old: bool,
     /// The clients, and the guarantees that are checked for them.
     pub workload: Workload,

@@ -28,27 +28,33 @@ const DIGEST_MS: u64 = 11_000;
 #[test]
 fn nodes_change_between_two_releases_under_faults_until_the_upgrade_is_finished() {
     for seed in 1..=3 {
-        from_first_release(seed, |world| {
-            // At upgrade level 2 or higher, these two faults make the controller write metadata records. The cluster is
-            // at level 1, so the controller must not write those records.
+        from_previous_release(seed, |world| {
             world.inflict(Fault::Unreachable(1, 100, 1_500))?;
             world.inflict(Fault::DiskFull(2, 0, 1_500))?;
             world.run_for(2_000)?;
             for _ in 0..8 {
                 let node = world.dice.random_range(1..=3);
-                let is_old = world.hosts[&node].release == Release::first();
-                restart(world, node, if is_old { Release::current() } else { Release::first() })?;
+                let is_old = world.hosts[&node].release == Release::previous();
+                restart(
+                    world,
+                    node,
+                    if is_old {
+                        Release::current()
+                    } else {
+                        Release::previous()
+                    },
+                )?;
                 let pause_ms = world.draw_fault()?;
                 world.run_for(pause_ms)?;
             }
             world.end_chaos();
-            roll(world, [Release::current(), Release::first(), Release::current()])?;
+            roll(world, [Release::current(), Release::previous(), Release::current()])?;
             let refusal = finish(world)?;
             assert!(
-                refusal.contains("controller 2 runs release 0.1.0, broker 2 is"),
+                refusal.contains("controller 2 runs release 0.5.0, broker 2 is"),
                 "{refusal}"
             );
-            assert_eq!(level(world), Level::FIRST);
+            assert_eq!(level(world), Level::OLDEST);
             upgrade(world)?;
             world.run_for(DIGEST_MS)
         });
@@ -57,17 +63,17 @@ fn nodes_change_between_two_releases_under_faults_until_the_upgrade_is_finished(
 
 #[test]
 fn a_node_without_the_clusters_level_ends_and_names_the_release_that_it_needs() {
-    from_first_release(11, |world| {
-        let between = "can't work at format level 1: first upgrade all nodes to release 0.2 and";
+    from_previous_release(11, |world| {
+        let between = "can't work at format level 5: first upgrade all nodes to release 0.6 and";
         assert_refused(world, &later(1), between)?;
         // After the rolling restart, all nodes have a level in common with the next release. That release must still be
-        // refused, because the cluster is at level 1.
+        // refused, because the cluster is at level 5.
         roll(world, std::array::from_fn(|_| Release::current()))?;
         assert_refused(world, &later(1), between)?;
         assert_refused(world, &later(2), between)?;
         upgrade(world)?;
         let needed = format!("start this node with {}", Level::NEWEST.release());
-        assert_refused(world, &Release::first(), &needed)?;
+        assert_refused(world, &Release::previous(), &needed)?;
         assert_refused(
             world,
             &later(2),
@@ -81,18 +87,18 @@ fn a_node_without_the_clusters_level_ends_and_names_the_release_that_it_needs() 
 
 #[test]
 fn a_controller_that_is_too_far_away_ends_no_other_node() {
-    from_first_release(21, |world| {
+    from_previous_release(21, |world| {
         // Node 1 restarts with a release that doesn't support the cluster's upgrade level. It can't detect this,
         // because no controller is active.
         world.kill(3, PATIENCE_MS)?;
         restart_as(world, 1, later(1), false)?;
-        restart(world, 2, Release::first())?;
+        restart(world, 2, Release::previous())?;
         world.run_for(3_000)?;
-        restart(world, 1, Release::first())
+        restart(world, 1, Release::previous())
     });
 }
 
-fn from_first_release(seed: u64, middle: fn(&mut World) -> Result<(), Violation>) {
+fn from_previous_release(seed: u64, middle: fn(&mut World) -> Result<(), Violation>) {
     start_log();
     let scenario = Scenario {
         starts_old: true,
@@ -145,7 +151,7 @@ fn roll(world: &mut World, releases: [Release; 3]) -> Result<(), Violation> {
 
 fn upgrade(world: &mut World) -> Result<(), Violation> {
     roll(world, std::array::from_fn(|_| Release::current()))?;
-    assert_eq!(level(world), Level::FIRST);
+    assert_eq!(level(world), Level::OLDEST);
     assert_eq!(finish(world)?, "");
     assert_eq!(level(world), Level::NEWEST);
     Ok(())

@@ -101,10 +101,9 @@ async fn open(connection: &Connection, address: &str, wait: Duration) -> Result<
     let controller = match connection.router().open(address, wait).await {
         Ok(client) => Cluster::new(client, wait),
         Err(ClientError::Connect { source, .. }) => bail!("cannot connect to a controller at {address}: {source}"),
-        Err(ClientError::Closed { .. } | ClientError::Read { .. }) => bail!(
-            "{address} didn't answer in Kafka's protocol. Check the port, security.protocol and the node's log. \
-             For Klamm 0.3 and older, {USE_A_BROKER}"
-        ),
+        Err(ClientError::Closed { .. } | ClientError::Read { .. }) => {
+            bail!("{address} didn't answer in Kafka's protocol. Check the port, security.protocol and the node's log")
+        }
         Err(error) => return Err(error.into()),
     };
     ensure!(

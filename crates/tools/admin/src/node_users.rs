@@ -1,5 +1,5 @@
 //! Finds out whether nodes log in to each other as a SCRAM user. Kafka's protocol hides JAAS settings, so this needs
-//! a tagged field of Klamm's. Apache Kafka and releases before 0.3 don't send it.
+//! a tagged field of Klamm's. Apache Kafka doesn't send it.
 
 use anyhow::Result;
 use sasl::scram::ScramMechanism;

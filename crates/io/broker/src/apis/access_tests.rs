@@ -158,7 +158,8 @@ impl Refusals {
     }
 
     /// Sends one request of each API of share groups and streams groups.
-    async fn on_share_and_streams_groups(&mut self, error: ErrorCode) {
+    async fn on_share_and_streams_groups(&mut self) {
+        let error = ErrorCode::GroupAuthorizationFailed;
         macro_rules! expect {
             ($version:literal, $request:expr, $code:expr) => {
                 self.expect(error, $version, $request, $code).await;
@@ -332,14 +333,7 @@ async fn every_request_with_a_rule_is_refused_to_a_client_without_permissions() 
     refusals.on_groups().await;
     refusals.on_topics().await;
     refusals.on_transactions().await;
-    // Until the cluster's upgrade is finished, these APIs are refused to every client.
-    refusals
-        .on_share_and_streams_groups(ErrorCode::UnsupportedVersion)
-        .await;
-    refusals.lone.finish_upgrade().await;
-    refusals
-        .on_share_and_streams_groups(ErrorCode::GroupAuthorizationFailed)
-        .await;
+    refusals.on_share_and_streams_groups().await;
     let request = CreateDelegationTokenRequest::default()
         .with_owner_principal_type(Some(text("User")))
         .with_owner_principal_name(Some(text("bob")));

@@ -291,7 +291,6 @@ async fn a_regular_expression_follows_the_topics_that_the_member_may_describe() 
 #[tokio::test(start_paused = true)]
 async fn a_share_consumer_needs_read_on_each_topic_to_fetch_and_to_acknowledge() {
     let lone = member().await;
-    lone.finish_upgrade().await;
     lone.allow(Describe, Resource::topic("b")).await;
     // Partition 7 doesn't exist, which only a client that may read the topic learns.
     for (name, expected) in [("a", 3), ("b", 29)] {
@@ -328,7 +327,6 @@ async fn a_share_consumer_needs_read_on_each_topic_to_fetch_and_to_acknowledge()
 #[tokio::test(start_paused = true)]
 async fn a_share_group_does_not_tell_whether_a_forbidden_topic_exists() {
     let lone = member().await;
-    lone.finish_upgrade().await;
     let group = || GroupId(text("g"));
     for name in ["b", "absent"] {
         let request = ShareGroupHeartbeatRequest::default()
@@ -361,7 +359,6 @@ async fn a_share_group_does_not_tell_whether_a_forbidden_topic_exists() {
 #[tokio::test(start_paused = true)]
 async fn a_share_group_gets_no_offset_that_is_meant_for_another_topic_id() {
     let lone = member().await;
-    lone.finish_upgrade().await;
     let other = metadata::record::uuid_bytes(topic_id_of("other").0);
     for (name, error) in [("a", 3), ("b", 29)] {
         let asked = alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic::default()
@@ -379,7 +376,6 @@ async fn a_share_group_gets_no_offset_that_is_meant_for_another_topic_id() {
 async fn a_streams_member_needs_describe_on_its_topics_and_create_for_the_missing_ones() {
     use streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
     let mut lone = member().await;
-    lone.finish_upgrade().await;
     let subtopology = Subtopology::default()
         .with_subtopology_id(text("s"))
         .with_source_topics(vec![topic("a")])

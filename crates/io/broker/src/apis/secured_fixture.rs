@@ -8,7 +8,7 @@ use access::{Acl, Operation, PatternType, Permission, Resource, StandardAuthoriz
 use async_trait::async_trait;
 use config::security::{Secret, TokenConfig};
 use metadata::control::ControlDefaults;
-use metadata::proto::{AccessControlEntry, ClusterLevel, MetadataRecord};
+use metadata::proto::{AccessControlEntry, MetadataRecord};
 use replicas::testing::{FakeController, NoNetwork, decide};
 use replicas::{ControllerClient, MetadataPublisher};
 use rpc::proto::{ControlCall, ControlReply};
@@ -52,14 +52,8 @@ impl LoneBroker {
             expiry_check_interval: Duration::from_secs(1),
         });
         context.authorizer = Some(authorizer());
-        lone.replay(ClusterLevel { level: 2 }.into()).await;
         lone.log_in("ann");
         lone
-    }
-
-    /// Raises the format level to the one that has share groups and streams groups.
-    pub(super) async fn finish_upgrade(&self) {
-        self.replay(ClusterLevel { level: 3 }.into()).await;
     }
 
     pub(super) fn log_in(&mut self, user: &str) {

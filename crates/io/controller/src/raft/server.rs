@@ -387,8 +387,6 @@ fn chunk_answer(next_position: u64, vote: &Vote, installed: bool) -> Reply {
 fn finish(receiving: Receiving) -> io::Result<SnapshotFile> {
     receiving.file.sync_data()?;
     let snapshot = crate::raft::files::snapshots::check(&receiving.path, Arc::clone(&receiving.file))?;
-    // The memberships aren't compared. A sender of release 0.1 omits the members' listeners from its message, although
-    // the file may contain them.
     let position = |meta: &proto::SnapshotMeta| (meta.last_log_id, meta.offset);
     if snapshot.crc32c != receiving.crc32c || position(&snapshot.meta) != position(&receiving.meta) {
         return Err(invalid_data("the received snapshot differs from the announced one"));

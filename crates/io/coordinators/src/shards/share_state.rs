@@ -8,7 +8,6 @@ use config::ShareStateConfig;
 use coordinator::share_state::{
     SharePartitionKey, ShareStateCluster, ShareStateRequest, ShareStateResponse, ShareStateSettings, ShareStateShard,
 };
-use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::Mutex;
 use replicas::{ReplicaManager, SHARE_STATE_TOPIC};
@@ -44,9 +43,7 @@ impl ShareStateCluster for ImageView {
 
 /// Whether a topic that is gone has a successor, or may get one. A rescue can bring back any topic that wasn't deleted.
 fn may_be_inherited(image: &MetadataImage, id: TopicId) -> bool {
-    image.kept_topic(id).is_some()
-        || (image.level() >= Level::RECOVERY && !image.was_deleted(id))
-        || image.heirs(id).next().is_some()
+    image.kept_topic(id).is_some() || !image.was_deleted(id) || image.heirs(id).next().is_some()
 }
 
 impl CoordinatorKind for ShareStateKind {

@@ -8,7 +8,6 @@ use coordinator::transaction::{
     TransactionRequest, TransactionResponse, TransactionResult, TransactionShard,
 };
 use metadata::features::{KafkaFeature, TRANSACTION_VERSION};
-use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
 use replicas::{BrokerShared, ReplicaManager, TRANSACTIONS_TOPIC};
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId};
@@ -135,11 +134,6 @@ impl TransactionCoordinator {
         // The transactional id must fit into a record key, which stores a string's length in 16 bits.
         if transactional_id.is_empty() || i16::try_from(transactional_id.len()).is_err() {
             return Err(ErrorCode::InvalidRequest);
-        }
-        if self.shared.image.load().level() < Level::TRANSACTIONS {
-            // Transactions are off until the cluster's upgrade is finished. NOT_COORDINATOR makes the client send
-            // FindCoordinator, whose error message gives this reason.
-            return Err(ErrorCode::NotCoordinator);
         }
         self.runtime
             .ask(self.partition_of(transactional_id)?, request)

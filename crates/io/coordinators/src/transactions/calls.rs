@@ -79,7 +79,6 @@ impl TransactionCalls {
     ) -> BoxFuture<'a, CallResult> {
         Box::pin(async move {
             let shard = self.coordinator.partition_of(transactional_id)?;
-            self.check_level()?;
             if version == TransactionVersion::V1 && !self.verifies.load(Ordering::Relaxed) {
                 return Ok(Vec::new());
             }

@@ -9,7 +9,6 @@ use coordinator::transaction::{MarkerJob, OpenInLog};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use metadata::MetadataImage;
-use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::{AlterPartitionRequest, OpenTransaction, StoredOutcome, TransactionFate};
 use metadata::record::uuid_bytes;
@@ -53,7 +52,7 @@ impl TransactionCalls {
     pub(super) async fn store_outcome(&self, job: &MarkerJob, stored: &StoredFor) -> Result<(), ErrorCode> {
         let (image, marker) = (self.replicas.shared().image.load_full(), job.marker);
         for id in &job.topic_ids {
-            if image.level() < Level::RECOVERY || image.topic_by_id(*id).is_some() {
+            if image.topic_by_id(*id).is_some() {
                 continue;
             }
             if bugs::is_planted(bugs::Bug::ReplaceIgnoresTransactions) && image.kept_topic(*id).is_none() {

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use coordinator::transaction::{AddPartitions, OpenInLog, ProducerOperation, TransactionResponse, TransactionResult};
-use metadata::levels::Level;
 use metadata::record::uuid_from;
 use replicas::{KafkaError, OFFSETS_TOPIC};
 use rpc::proto::transaction_call::Call;
@@ -92,10 +91,7 @@ impl TransactionCalls {
     }
 
     /// Asks this broker's transaction coordinator to add partitions to a transaction, or only to verify them.
-    pub async fn add_here(&self, transactional_id: &str, mut request: AddPartitions, verify_only: bool) -> CallResult {
-        if self.replicas.shared().image.load().level() < Level::RECOVERY {
-            request.topic_ids.clear();
-        }
+    pub async fn add_here(&self, transactional_id: &str, request: AddPartitions, verify_only: bool) -> CallResult {
         let operation = if verify_only {
             ProducerOperation::Verify(request)
         } else {
@@ -128,7 +124,6 @@ impl TransactionCalls {
         marker: TransactionMarker,
         leader_epoch: Option<LeaderEpoch>,
     ) -> Result<(), ErrorCode> {
-        self.check_level()?;
         let hosted = topic_id.and_then(|topic_id| {
             self.replicas.partition(TopicIdPartition {
                 topic_id,
@@ -151,12 +146,5 @@ impl TransactionCalls {
         timeout(MARKER_TIMEOUT, appended.committed())
             .await
             .unwrap_or(Err(ErrorCode::RequestTimedOut))
-    }
-
-    /// Refuses transactions until the cluster's upgrade is finished. Until then a node may be rolled back to Klamm 0.1,
-    /// which doesn't support transactions.
-    pub(super) fn check_level(&self) -> Result<(), ErrorCode> {
-        let is_served = self.replicas.shared().image.load().level() >= Level::TRANSACTIONS;
-        is_served.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
     }
 }

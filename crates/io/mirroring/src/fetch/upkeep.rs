@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use metadata::MetadataImage;
 use metadata::control::{has_epoch_jumped, has_epoch_margin};
-use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::{DivergedLog, OvertakenLog, RenewMirrorEpochsRequest, RenewedEpoch};
 use mirror::{AfterStop, Problem, late_records};
@@ -69,7 +68,6 @@ fn add_due(request: &mut RenewMirrorEpochsRequest, partitions: &[Arc<Led>], imag
             .unwrap_or_default();
         if let Some(skipped) = state.following.skipped()
             && skipped.end.0 > stored.end
-            && image.level() >= Level::HOSTS
         {
             request.overtaken.push(OvertakenLog {
                 topic_id: led.topic.topic_id.clone(),

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use metadata::levels::Level;
 use metadata::proto::change_mirror_request::Change;
 use metadata::proto::{ConfigResourceType, CopyGroups, MirrorFinding};
 use mirror::differing_defaults;
@@ -45,9 +44,7 @@ async fn copy(mirrors: &Mirrors, setup: &Setup, only: &[String]) -> Result<Vec<M
     let mut settings = source.group_settings(&known, &takes).await?;
     settings.complete(known.into_iter().filter(|id| takes(id)));
     let (changed, mut refused) = (settings.changed(record), BTreeMap::new());
-    let obstacle = if image.level() < Level::HOSTS {
-        Some("it is copied after `klamm cluster upgrade finish`")
-    } else if !setup.is_active(&image) {
+    let obstacle = if !setup.is_active(&image) {
         Some("the mirror copies nothing now")
     } else if !changed.is_empty() && source.metadata(None).await?.has_lost_topics(&image, name) {
         Some("the source has lost its topics")

@@ -1,6 +1,5 @@
 //! Whether this cluster's registry has the source's schemas, and can serve them (SCH-1).
 
-use metadata::levels::Level;
 use metadata::proto::change_mirror_request::Change;
 use metadata::proto::{Mirror, MirrorFinding};
 use metadata::schemas::{IGNORE_KEY, SCHEMAS_TOPIC, copies_schemas, has_registry};
@@ -22,7 +21,7 @@ pub(super) fn needs_schemas(source: &Source, all: &SourceMetadata) -> bool {
 /// Stores the result of [`needs_schemas`], so that an empty registry waits for the source's ids.
 pub(super) async fn store_need(mirrors: &Mirrors, mirror: &Mirror, needs: bool) -> Result<(), Refusal> {
     let image = mirrors.image();
-    if image.level() >= Level::RECOVERY && image.mirror(&mirror.name).is_some_and(|it| it.needs_schemas != needs) {
+    if image.mirror(&mirror.name).is_some_and(|it| it.needs_schemas != needs) {
         change_mirror(mirrors, mirror, Change::NeedsSchemas(needs), None).await?;
     }
     Ok(())
@@ -63,13 +62,6 @@ async fn unserved(mirrors: &Mirrors, source: &Source) -> Vec<MirrorFinding> {
     let wanted = &source.settings.schemas;
     if wanted.excludes_all() {
         return Vec::new();
-    }
-    if mirrors.image().level() < Level::RECOVERY {
-        return vec![note(
-            REGISTRY,
-            "its subjects and settings aren't checked",
-            "finish the cluster's upgrade",
-        )];
     }
     let hint =
         format!("delete it on the source permanently. To move without it, add its name to the mirror's {IGNORE_KEY}");

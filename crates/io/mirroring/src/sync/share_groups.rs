@@ -43,9 +43,6 @@ pub(super) async fn copy_share_groups(mirrors: &Mirrors, offsets: &[OffsetToCopy
 }
 
 async fn copy_group(mirrors: &Mirrors, id: &str, offsets: &[OffsetToCopy]) -> Result<Vec<GroupGap>, ErrorCode> {
-    if !mirrors.share_state.has_marks() {
-        return Err(ErrorCode::UnsupportedVersion);
-    }
     let image = mirrors.image();
     let (has_members, initialized) = describe(mirrors, id).await?;
     let (mut keys, mut states) = (Vec::new(), Vec::new());

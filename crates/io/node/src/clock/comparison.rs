@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use config::ServerConfig;
 use controller::Controller;
-use metadata::levels::{Level, Release};
 use parking_lot::Mutex;
 use rpc::proto::{Clocks, QuorumStatusCall, QuorumStatusReply};
 use rpc::{ControllerService, Network, PeerAddress, PeerIdentity};
@@ -130,11 +129,10 @@ impl Comparison {
         };
         self.note_voters(&status);
         let image = Arc::clone(&controller.quorum().images().borrow().image);
-        let mut others = image.brokers().filter(|broker| broker.id != self.config.node_id);
         // Only the active controller's image is sure to have all brokers.
         status.not_active.is_none()
             && status.voters.len() == 1
-            && others.all(|broker| Release::from_features(&broker.features).newest < Level::HOSTS)
+            && image.brokers().all(|broker| broker.id == self.config.node_id)
     }
 
     async fn exchange(self: Arc<Self>, address: PeerAddress) {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use coordinator::share_state::SharePartitionKey;
 use coordinators::LeaderCalls;
-use metadata::levels::Level;
 use metadata::proto::{self, ConfigResourceType, MetadataRecord};
 use partition::{Acks, IsolationLevel};
 use records::{Batch, BatchBuilder, Compression, NewRecord, Record, RecordHeader, Tail, batches};
@@ -60,8 +59,6 @@ impl Queue {
         };
         queue.set_group(TOPIC_NAME, LETTERS).await;
         queue.set_topic(ACCEPTS, "true").await;
-        let level = Level::KEEP_AND_HEAL.0;
-        queue.publish(proto::ClusterLevel { level }.into()).await;
         queue
     }
 

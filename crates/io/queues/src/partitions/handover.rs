@@ -56,7 +56,7 @@ impl LedPartition {
         last_reader: Option<LeaderEpoch>,
     ) -> Result<Tenure, ErrorCode> {
         let (services, tenures, epoch) = (&self.services, stored.marks.tenures, stored.leader_epoch);
-        let is_numbered = tenures.opened > 0 || (self.is_ordered && services.state.has_marks());
+        let is_numbered = tenures.opened > 0 || self.is_ordered;
         let is_first =
             tenures.opened == 0 && (stored.start_offset < Offset::ZERO || last_reader == Some(LeaderEpoch::NONE));
         let is_proven = is_first || (tenures.opened > 0 && tenures.closed >= tenures.opened);

@@ -101,7 +101,7 @@ impl LedPartition {
                 marks: self.services.state.marks(&self.key, Some(last.epoch)),
             };
             self.services.state.write(&self.key, stored.clone()).await?;
-        } else if self.services.state.has_marks() {
+        } else {
             self.cut_to_log(&mut stored).await?;
         }
         self.open_tenure(tries.tenure, &stored).await?;

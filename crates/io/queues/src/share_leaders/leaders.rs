@@ -141,7 +141,7 @@ impl ShareLeaders {
 
     /// The `log_epoch` of a state that is reset to `offset`. `None` if no leader has the records below it.
     pub(crate) async fn epoch_below(&self, key: &SharePartitionKey, offset: Offset) -> Option<LeaderEpoch> {
-        if offset <= Offset::ZERO || !self.state.has_marks() {
+        if offset <= Offset::ZERO {
             return None;
         }
         let end = self.end_of_epoch(key, LeaderEpoch(i32::MAX)).await.ok()?;
@@ -182,7 +182,7 @@ impl ShareLeaders {
     /// COORDINATOR_NOT_AVAILABLE if the leader doesn't answer.
     pub(crate) async fn forget(&self, key: &SharePartitionKey, current_epoch: i32) -> Result<(), ErrorCode> {
         let calls = &self.state.calls;
-        let current_state_epoch = (self.state.shared.image.load().level() >= Level::RECOVERY).then_some(current_epoch);
+        let current_state_epoch = Some(current_epoch);
         let attempt = || async move {
             let topic = self.topic_of(key);
             let leader = topic.as_ref();

@@ -20,7 +20,6 @@ impl ShareService for ShareLeaders {
 
 impl ShareLeaders {
     async fn answer(&self, call: ShareCall) -> Result<ShareReply, ErrorCode> {
-        self.state.check_level()?;
         let (key, mut reply) = (key_of(&call)?, ShareReply::default());
         let operation = match call.call.ok_or(ErrorCode::UnsupportedVersion)? {
             Call::Create(fresh) => StateOperation::Create(fresh_from_message(fresh)),

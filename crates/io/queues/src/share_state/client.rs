@@ -10,7 +10,6 @@ use coordinator::share_state::{
 use coordinators::{CoordinatorMetrics, LeaderCalls, ShareCoordinator, create_topic, retry, setting};
 use futures::future::BoxFuture;
 use logging::RepeatedWarnings;
-use metadata::levels::Level;
 use metadata::proto::CreateTopicItem;
 use metadata::{ImageDelta, MetadataImage};
 use replicas::{BrokerShared, ControllerClient, ImageListener, ReplicaManager, SHARE_STATE_TOPIC};
@@ -23,8 +22,7 @@ use super::messages::{call_about, operation_to_call, state_from_message};
 /// The way to the stored states of share-partitions. Holds this broker's share coordinator.
 ///
 /// Each call follows the coordinator's moves, and returns when its result is committed. After
-/// `share.coordinator.write.timeout.ms` it fails with COORDINATOR_NOT_AVAILABLE, and may still take effect. Until the
-/// cluster's upgrade is finished, each call fails with UNSUPPORTED_VERSION.
+/// `share.coordinator.write.timeout.ms` it fails with COORDINATOR_NOT_AVAILABLE, and may still take effect.
 #[derive(Debug)]
 pub struct ShareStateClient {
     /// This broker's share coordinator.
@@ -82,16 +80,8 @@ impl ShareStateClient {
         self.ask(key, StateOperation::Close(tenure)).await.map(drop)
     }
 
-    /// Whether states have marks. A leader of an older release would change a state, and leave its marks behind.
-    pub fn has_marks(&self) -> bool {
-        self.shared.image.load().level() >= Level::HOSTS
-    }
-
     /// The marks of a change that a client causes now.
     pub(crate) fn marks(&self, key: &SharePartitionKey, log_epoch: Option<LeaderEpoch>) -> StateMarks {
-        if !self.has_marks() {
-            return StateMarks::default();
-        }
         let image = self.shared.image.load();
         let mirrored = image
             .mirror_topic(key.partition.topic_id)
@@ -157,7 +147,6 @@ impl ShareStateClient {
     /// Creates `__share_group_state` if it is missing, and waits until this broker's metadata has it.
     pub fn ensure_topic(&self) -> BoxFuture<'_, Result<(), ErrorCode>> {
         Box::pin(async move {
-            self.check_level()?;
             if self.has_topic() {
                 return Ok(());
             }
@@ -196,19 +185,11 @@ impl ShareStateClient {
         self.coordinator.ask(shard, ShareStateRequest { key, operation }).await
     }
 
-    /// Refuses until the cluster's upgrade is finished. Until then a node may be rolled back to a release without share
-    /// groups.
-    pub(crate) fn check_level(&self) -> Result<(), ErrorCode> {
-        let is_served = self.shared.image.load().level() >= Level::KEEP_AND_HEAL;
-        is_served.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
-    }
-
     fn has_topic(&self) -> bool {
         self.shared.image.load().topic(SHARE_STATE_TOPIC).is_some()
     }
 
     pub(super) async fn ask(&self, key: &SharePartitionKey, operation: StateOperation) -> ShareStateResponse {
-        self.check_level()?;
         let operation = &operation;
         let attempt = || async move {
             let response = self.attempt(key, operation).await;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use metadata::levels::{Level, Release};
 use metadata::proto::PartitionId;
 use rpc::Link;
 use rpc::proto::follower_to_leader::Message as Question;
@@ -77,15 +76,6 @@ impl<'a> PeerCopies<'a> {
         peers
     }
 
-    /// Whether the broker runs a release that answers the request.
-    pub(super) fn can_answer(&self, peer: BrokerId) -> bool {
-        let image = self.replicas.shared().image.load();
-        let release = image
-            .broker(peer)
-            .map(|broker| Release::from_features(&broker.features));
-        release.is_some_and(|release| release.newest >= Level::KEEP_AND_HEAL)
-    }
-
     /// Reads the first records of `offsets` from `peer`, which may be this broker. `None` if it doesn't answer, or
     /// hasn't opened its log.
     pub(crate) async fn ask(
@@ -106,8 +96,7 @@ impl<'a> PeerCopies<'a> {
         }
         let mut link = match self.links.insert(peer, None) {
             Some(link) => link?,
-            None if self.can_answer(peer) => self.replicas.fetchers().open_for_copies(peer).await?,
-            None => return None,
+            None => self.replicas.fetchers().open_for_copies(peer).await?,
         };
         let message = Some(Question::ReadCopy(request));
         link.tx.send(FollowerToLeader { message }).await.ok()?;

@@ -311,8 +311,7 @@ impl<'a> Repair<'a> {
             }
             (_, Some(refusal)) => Err(refusal),
             (_, None) => Err(Unrepaired::NoCopy {
-                leader_is_silent: leader
-                    .is_some_and(|leader| silent.contains(&leader) && self.copies.can_answer(leader)),
+                leader_is_silent: leader.is_some_and(|leader| silent.contains(&leader)),
                 silent,
             }),
         }

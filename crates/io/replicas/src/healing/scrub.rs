@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::levels::Level;
 use parking_lot::Mutex;
 use storage::ScrubPosition;
 use tokio::time::{Instant, sleep};
@@ -135,8 +134,7 @@ impl Scrub {
     }
 
     fn may_store(&self) -> bool {
-        let level = self.replicas.shared().image.load().level();
-        level >= Level::RECOVERY && !self.replicas.logs().health(self.directory).is_full()
+        !self.replicas.logs().health(self.directory).is_full()
     }
 
     async fn store(&self, position: Option<ScrubPosition>) {

@@ -31,7 +31,8 @@ pub(crate) struct EventReports {
 impl BrokerShared {
     /// Queues an event that has just happened.
     pub fn report_event(&self, event: ClusterEvent) {
-        if self.image.load().level() >= Level::HOSTS {
+        // A broker without metadata may belong to a cluster whose level is old.
+        if self.image.load().level() >= Level::OLDEST {
             let event = event.at(self.clock.now());
             self.events.waiting.lock().push(event);
             self.events.has_news.notify_one();

@@ -7,7 +7,6 @@ use std::time::Duration;
 use partition::{FollowerState, IsrChange, LeaderState, LeadershipStart};
 use types::{BrokerId, LeaderEpoch, Offset};
 
-use metadata::levels::Level;
 use metadata::{LeaderRecovery, Mirroring, PartitionRegistration};
 
 use super::PartitionSettings;
@@ -188,12 +187,10 @@ impl Partition {
         (wakes, RoleChange::Leads { newly: true })
     }
 
-    /// Keeps the replicas that are being added out of the effective min ISR. A controller of 0.2 counts them, and may have
-    /// left an ELR, whose members must not miss a committed record (HW).
+    /// Keeps the replicas that are being added out of the effective min ISR. The exception is a partition with an ELR,
+    /// whose members must not miss a committed record (HW).
     fn note_adding(&self, state: &mut State, registration: &PartitionRegistration) -> Wakes {
-        let applies = !registration.adding.is_empty()
-            && registration.elr.is_empty()
-            && self.shared.image.load().level() >= Level::BALANCE;
+        let applies = !registration.adding.is_empty() && registration.elr.is_empty();
         match &mut state.role {
             Role::Leader(leader) if applies => {
                 let effects = leader.on_adding(registration.adding.len());

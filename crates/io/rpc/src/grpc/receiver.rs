@@ -9,7 +9,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 use types::BrokerId;
 
-/// The HTTP header with the receiver's node id. Nodes before 0.4 neither send nor read it.
+/// The HTTP header with the receiver's node id.
 const RECEIVER: &str = "klamm-to";
 /// The status of a call that has reached another node.
 pub(super) const WRONG_NODE: Code = Code::NotFound;

@@ -43,8 +43,6 @@ pub(crate) enum Failure {
     LossWithoutCopy(String),
     #[error("no broker makes points now, because a restore, a start or a stop is under way")]
     NoMaker,
-    #[error("until `klamm cluster upgrade finish`, only broker {0} can be asked for a point")]
-    OldLevel(BrokerId),
     #[error("the point wasn't written in time")]
     TimedOut,
     #[error("{count} partition(s) lack a leader that can upload, or their manifest, for example {example}")]

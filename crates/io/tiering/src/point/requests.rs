@@ -7,7 +7,6 @@ use ::tier::points::point_maker;
 use ::tier::proto::RoundReply;
 use ::tier::proto::round_call::Step;
 use futures::future::{BoxFuture, ready};
-use metadata::levels::Level;
 use metadata::proto::{MakePointRequest, MakePointResponse};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -92,7 +91,6 @@ pub(super) async fn make(
     let asking = async {
         for left in (0..attempts).rev() {
             let made = ask_maker(tier, step(request)).await;
-            let is_refused = matches!(made, Err(Failure::OldLevel(_)));
             let written_ms = last.time_ms;
             last = made.unwrap_or_else(|failure| failed(&failure));
             let is_written = last.time_ms != 0;
@@ -103,7 +101,7 @@ pub(super) async fn make(
             if !is_written {
                 last.time_ms = written_ms;
             }
-            if last.failure.is_empty() || (is_held && is_written) || is_refused || left == 0 {
+            if last.failure.is_empty() || (is_held && is_written) || left == 0 {
                 return;
             }
             sleep(backoff.next_pause()).await;
@@ -116,9 +114,6 @@ pub(super) async fn make(
 async fn ask_maker(tier: &Arc<Tier>, step: Step) -> Result<MakePointResponse, Failure> {
     let image = tier.image();
     let maker = point_maker(&image).ok_or(Failure::NoMaker)?;
-    if image.level() < Level::HOSTS && maker != tier.replicas.shared().local {
-        return Err(Failure::OldLevel(maker));
-    }
     let reply = Peer::open(tier, maker).await?.call(step).await?;
     reply.made.ok_or(Failure::Silent)
 }

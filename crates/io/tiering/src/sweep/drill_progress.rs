@@ -5,7 +5,6 @@ use std::time::Duration;
 use ::tier::verification::{Ledger, VerifiedShare, ledger_name};
 use bucket::BucketError;
 use bucket::catalogue::{NeededObject, PointCheck};
-use metadata::levels::Level;
 use tokio::time::Instant;
 use types::TimestampMs;
 
@@ -92,7 +91,7 @@ impl<'a> DrillProgress<'a> {
     /// Stores the ledger if a change has waited for `delay`. Verification continues after a failure.
     pub(super) async fn save_after(&mut self, delay: Duration) {
         let tier = self.tier;
-        if self.changed.is_none_or(|since| since.elapsed() < delay) || tier.image().level() < Level::RECOVERY {
+        if self.changed.is_none_or(|since| since.elapsed() < delay) {
             return;
         }
         let stored = self.ledger.to_stored(self.location());

@@ -15,7 +15,7 @@ pub struct AddPartitions {
     pub producer: ProducerIdAndEpoch,
     /// The partitions. The caller has checked that they exist.
     pub partitions: Vec<TopicPartition>,
-    /// The ids of their topics. Empty below level 5.
+    /// The ids of their topics.
     pub topic_ids: Vec<TopicId>,
     /// The version of the transaction protocol (KIP-890) that the request uses.
     pub version: TransactionVersion,

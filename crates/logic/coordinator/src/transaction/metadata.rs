@@ -77,7 +77,7 @@ pub struct TransactionMetadata {
     pub state: TransactionState,
     /// The partitions of the transaction.
     pub partitions: BTreeSet<TopicPartition>,
-    /// The topics that have had these names during the transaction (TXCO-7). Empty below level 5.
+    /// The topics that have had these names during the transaction (TXCO-7). Empty if it began below level 5.
     pub topic_ids: BTreeSet<TopicId>,
     /// When this record was written.
     pub updated: TimestampMs,

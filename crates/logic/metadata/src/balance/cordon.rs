@@ -47,7 +47,7 @@ impl MetadataImage {
             let directory = Path::new(feature.name.strip_prefix(LOG_DIR_PREFIX)?);
             Some(dynamic.map_or(feature.max_level > 0, |list| names(list, directory)))
         });
-        // A broker of release 0.2 doesn't register its directories.
+        // A registration that release 0.2 has stored names no directories.
         each.reduce(|all, one| all && one)
             .unwrap_or_else(|| dynamic.map(str::trim) == Some(ALL_LOG_DIRS))
     }

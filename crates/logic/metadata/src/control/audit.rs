@@ -23,7 +23,7 @@ pub struct AuditedChange {
     pub event: &'static str,
     /// The topic, ACL, user, token, quota or configuration.
     pub subject: String,
-    /// The client's principal. It is `unknown` if a broker before release 0.3 has forwarded the request.
+    /// The client's principal.  It is `unknown` if the request names no client.
     pub principal: String,
     /// The client's IP address, if it is known.
     pub host: Option<String>,

@@ -2,8 +2,7 @@
 //! uses its own `super.users`, and the ACLs at the end of the log. So a broker's file or its outdated ACLs don't decide
 //! for the cluster.
 //!
-//! A request without an origin isn't checked. It is a broker's own, or comes from a broker before release 0.3, which
-//! has checked it. Only a node can send it.
+//! A request without an origin isn't checked. It is a broker's own. Only a node can send it.
 
 use core::net::IpAddr;
 use std::fmt;

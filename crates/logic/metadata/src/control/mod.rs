@@ -68,7 +68,6 @@ pub use partitions::rebalance_leaders::rebalance_leaders;
 pub use partitions::store_deletions::must_store_deletion;
 pub use partitions::tier_mark::change_bucket;
 pub use requests::{Sender, decide_one, sender};
-pub use security::check_security_level;
 pub use topics::create_partitions::{CreatePartitionsError, create_partitions};
 pub use topics::create_topics::{CreateTopicError, create_topics};
 pub use topics::default_replicas::can_grow_topics;

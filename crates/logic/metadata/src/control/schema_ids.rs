@@ -4,7 +4,6 @@ use types::TimestampMs;
 
 use super::Decision;
 use crate::image::MetadataImage;
-use crate::levels::Level;
 use crate::proto::{MetadataRecord, SchemaIds, StoreSchemaIdResponse};
 
 /// The highest id never falls.
@@ -18,8 +17,8 @@ pub(super) fn store_schema_id(image: &MetadataImage, highest_id: i32) -> Decisio
 }
 
 /// Makes the registry leave a gap before its next id, because records may have ids that it has never seen.
-pub(super) fn unknown_ids_record(image: &MetadataImage, now: TimestampMs) -> Option<MetadataRecord> {
+pub(super) fn unknown_ids_record(image: &MetadataImage, now: TimestampMs) -> MetadataRecord {
     let ids = image.schema_ids();
     let unknown_ids_ms = now.0.max(ids.unknown_ids_ms.saturating_add(1));
-    (image.level() >= Level::RECOVERY).then(|| SchemaIds { unknown_ids_ms, ..ids }.into())
+    SchemaIds { unknown_ids_ms, ..ids }.into()
 }

@@ -79,9 +79,6 @@ fn checked(image: &MetadataImage, update: &FeatureUpdate) -> Result<(&'static Ka
             let KafkaFeature { min, max, .. } = feature;
             format!("The controllers only support versions {min}-{max}")
         })?;
-    if level > 0 && image.level() < feature.since {
-        return Err("This feature needs a finished upgrade: run `klamm cluster upgrade finish`.".to_owned());
-    }
     let current = feature.level(image);
     if level < current && upgrade == UpgradeType::Upgrade {
         return Err(

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use types::{Offset, TopicId, TopicIdPartition};
 
 use super::{MetadataImage, TopicImage};
-use crate::levels::Level;
 use crate::proto::{MetadataRecord, RescuedTopic, TopicLineage};
 use crate::record::{ReplayError, uuid_bytes, uuid_from};
 
@@ -61,11 +60,11 @@ impl MetadataImage {
             .or_else(|| self.heirs(id).find_map(|heir| self.topic_by_id(heir)))
     }
 
-    /// The record that makes `topic` the successor of the `former` topics, if the cluster's level has it.
+    /// The record that makes `topic` the successor of the `former` topics.
     pub(crate) fn succession(&self, topic: TopicId, former: &[TopicId]) -> Option<MetadataRecord> {
         let earlier = former.iter().flat_map(|id| self.predecessors(*id));
         let all: Vec<TopicId> = former.iter().chain(earlier).copied().take(PREDECESSORS_MAX).collect();
-        (self.level() >= Level::RECOVERY && !all.is_empty()).then(|| lineage_record(topic, &all))
+        (!all.is_empty()).then(|| lineage_record(topic, &all))
     }
 
     pub(super) fn apply_lineage(&mut self, record: &TopicLineage) -> Result<(), ReplayError> {

@@ -132,7 +132,7 @@ fn each_record_and_field_is_allowed_from_its_level_on() {
     let record = schema().get_message_by_name("klamm.metadata.MetadataRecord").unwrap();
     for (message, level) in samples(&record) {
         let record = MetadataRecord::decode(message.encode_to_vec().as_slice()).unwrap();
-        let is_exact = record.allowed_at(level) && !record.allowed_at(Level(level.0 - 1));
+        let is_exact = record.allowed_at(level) && (level <= Level::OLDEST || !record.allowed_at(Level(level.0 - 1)));
         assert!(is_exact, "allowed_at must allow {record:?} from level {level} on");
     }
 }

@@ -80,7 +80,7 @@ impl TierWorld {
     /// # Errors
     /// The controller has refused to form the cluster.
     pub fn new(budget: TierBudget) -> Result<Self, Violation> {
-        let view = form(1, Level::BUCKET)?;
+        let view = form(1, Level::OLDEST)?;
         let mark = view.id.map(TierMark::blank).unwrap_or_default();
         let mut replicas: [Replica; 2] = Default::default();
         for (at, replica) in replicas.iter_mut().enumerate() {

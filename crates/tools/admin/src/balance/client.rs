@@ -13,16 +13,10 @@ use crate::connection::{Cluster, Connection};
 use crate::error_advice::{Refusal, accepted};
 use crate::groups::BACKOFF;
 
-/// Why a cluster's controller takes no jobs.
+/// The broker doesn't know the call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, derive_more::Display)]
-pub enum NoBalancer {
-    /// The broker is Apache Kafka, or a release of Klamm without the call.
-    #[display("this cluster has no balancer: it runs Apache Kafka, or Klamm 0.2 or older")]
-    OtherProgram,
-    /// The cluster is below level 3.
-    #[display("the balancer needs format level 3: run `klamm cluster upgrade finish` first")]
-    UnfinishedUpgrade,
-}
+#[display("this cluster has no balancer: it runs Apache Kafka")]
+pub struct NoBalancer;
 
 impl std::error::Error for NoBalancer {}
 
@@ -54,9 +48,7 @@ impl BalanceClient {
     /// Sends a call. A cluster without a balancer gives the error [`NoBalancer`].
     pub async fn call(&mut self, request: &DescribeClusterRequest) -> Result<BalanceStatus> {
         self.ask(async |broker| {
-            broker
-                .version_of::<DescribeClusterRequest>()
-                .ok_or(NoBalancer::OtherProgram)?;
+            broker.version_of::<DescribeClusterRequest>().ok_or(NoBalancer)?;
             status_in(&broker.call(request).await?)
         })
         .await
@@ -93,11 +85,8 @@ pub fn describe_request() -> DescribeClusterRequest {
 /// The status that a response carries. The error is [`NoBalancer`] or a [`Refusal`], unless the reply is malformed.
 pub fn status_in(response: &DescribeClusterResponse) -> Result<BalanceStatus> {
     let reply = BalanceCall::reply_in(response).context("the broker's reply is malformed")?;
-    let reply = reply.ok_or(NoBalancer::OtherProgram)?;
+    let reply = reply.ok_or(NoBalancer)?;
     let code = i16::try_from(reply.error_code).unwrap_or(-1);
-    if code == ErrorCode::UnsupportedVersion.code() {
-        return Err(NoBalancer::UnfinishedUpgrade.into());
-    }
     accepted("the request", code, Some(&reply.error_message))?;
     Ok(reply.status.context("the broker's reply has no status")?.into())
 }
@@ -133,10 +122,8 @@ mod tests {
     #[test]
     fn a_cluster_without_a_balancer_is_recognised() {
         let kafka = status_in(&DescribeClusterResponse::default()).unwrap_err();
-        let old = refused(ErrorCode::UnsupportedVersion);
-        assert_eq!(kafka.downcast_ref(), Some(&NoBalancer::OtherProgram));
-        assert_eq!(old.downcast_ref(), Some(&NoBalancer::UnfinishedUpgrade));
-        assert!(!is_passing(&kafka) && !is_passing(&old));
+        assert_eq!(kafka.downcast_ref(), Some(&NoBalancer));
+        assert!(!is_passing(&kafka));
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! The nodes' certificates that have expired, or expire soon.
 
-use metadata::levels::Level;
 use metadata::proto::{ClusterVersions, Finding, FindingKind, Message as _};
 use wire::VERSIONS_TAG;
 
@@ -32,11 +31,7 @@ pub(super) async fn add_controller_certificates(
         let node = nodes
             .iter_mut()
             .find(|node| node.id == controller.node_id && node.fenced.is_none());
-        if let Some(node) = node.filter(|_| {
-            controller
-                .release
-                .is_some_and(|it| Level(it.newest_level) >= Level::HOSTS)
-        }) {
+        if let Some(node) = node.filter(|_| controller.release.is_some()) {
             node.findings = controller.certificates;
             told.push(node.id);
         }

@@ -27,8 +27,7 @@ pub const KINDS: [(&str, EventKind); 12] = [
 ];
 
 /// Why [`events_in`] finds no list.
-pub const NO_LIST: &str =
-    "only Klamm 0.4 and later keep events, once `klamm cluster upgrade finish` has ended an upgrade";
+pub const NO_LIST: &str = "only Klamm keeps events";
 
 /// What never becomes an event.
 pub const NOT_LISTED: &str =

@@ -1,7 +1,6 @@
 //! Turns mirrors with failed partitions into problems for `klamm cluster describe`.
 
 use anyhow::Result;
-use types::ErrorCode;
 
 use super::care::{Care, CareKind};
 use crate::connection::Cluster;
@@ -10,12 +9,7 @@ use crate::mirrors::{Call, MirrorError, MirrorStatus, NoArguments, State, reply_
 /// There are none if the cluster can't mirror.
 pub(super) async fn failed_mirrors(cluster: &mut Cluster) -> Result<Vec<Care>> {
     let response = cluster.call(&request_for("", "", Call::Describe(NoArguments {}))).await;
-    let cannot_mirror = |error: &MirrorError| {
-        matches!(
-            error,
-            MirrorError::Unsupported | MirrorError::Refused(ErrorCode::UnsupportedVersion, _)
-        )
-    };
+    let cannot_mirror = |error: &MirrorError| matches!(error, MirrorError::Unsupported);
     let reply = match reply_in(&response?) {
         Err(error) if error.downcast_ref().is_some_and(cannot_mirror) => return Ok(Vec::new()),
         reply => reply?,

@@ -28,7 +28,7 @@ pub async fn ask_findings(
     Ok(description.nodes)
 }
 
-/// The findings in a broker's response. Apache Kafka and releases before 0.3 send none.
+/// The findings in a broker's response. Apache Kafka sends none.
 pub fn findings_in(response: &DescribeLogDirsResponse) -> Vec<Finding> {
     report_in(response).findings
 }

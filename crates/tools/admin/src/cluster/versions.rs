@@ -45,8 +45,7 @@ pub struct NodeVersion {
 }
 
 impl Versions {
-    /// Asks one broker after another until one reports the nodes' releases and upgrade levels. Brokers of release 0.1
-    /// can't report them.
+    /// Asks one broker after another until one reports the nodes' releases and upgrade levels.
     pub async fn ask(brokers: &mut Brokers) -> Result<Self> {
         let mut failure = None;
         let (first, mut ids) = (brokers.first_reachable().await?, brokers.ids());
@@ -59,12 +58,11 @@ impl Versions {
                 Err(error) => failure = Some(error),
             }
         }
-        Err(failure.unwrap_or_else(|| {
-            anyhow!("no broker reports releases: each broker runs either Klamm 0.1 or a server other than Klamm")
-        }))
+        Err(failure
+            .unwrap_or_else(|| anyhow!("no broker reports releases: each broker runs a server other than Klamm")))
     }
 
-    /// Asks one broker. `None` if it runs Klamm 0.1 or a server other than Klamm.
+    /// Asks one broker. `None` if it runs a server other than Klamm.
     pub async fn ask_one(cluster: &mut Cluster) -> Result<Option<Self>> {
         Self::in_response(&cluster.call(&versions_request()).await?)
     }

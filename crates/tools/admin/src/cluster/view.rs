@@ -9,7 +9,7 @@ use super::description::is_leaderless;
 use crate::connection::Cluster;
 use crate::quorum::describe_quorum;
 
-/// The limits of what a broker tells this user next. Apache Kafka and releases up to 0.3 report none.
+/// The limits of what a broker tells this user next. Apache Kafka reports none.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct View {
     /// The broker may lack metadata that the active controller has.

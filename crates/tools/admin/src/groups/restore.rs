@@ -1,5 +1,5 @@
-//! The last step of an undelete: the groups get the offsets that they had at the topic's deletion. From level 5 on, the
-//! coordinators do that by themselves.
+//! The last step of an undelete: waits until the coordinators have given the groups the offsets that they had at the
+//! topic's deletion.
 
 use anyhow::{Error, Result, ensure};
 use bytes::Bytes;
@@ -53,8 +53,7 @@ pub(crate) async fn offsets_at_deletion(brokers: &mut Brokers, deleted: TopicId)
     Ok(planned)
 }
 
-/// Commits the saved offsets of the topic `deleted` for its undeleted successor. It replaces no offset, so it may be
-/// repeated.
+/// Checks that each group of the topic `deleted` has its offsets in the undeleted successor. It may be repeated.
 pub async fn restore_offsets(brokers: &mut Brokers, deleted: TopicId) -> Result<Vec<RestoredGroup>> {
     let deleted = Bytes::copy_from_slice(deleted.0.as_bytes());
     // Coordinators and leaders may not know the successor yet, which shows in many ways.
@@ -70,18 +69,13 @@ pub async fn restore_offsets(brokers: &mut Brokers, deleted: TopicId) -> Result<
     let listed = listed_groups(brokers).await?;
     let mut restored = Vec::new();
     for (group, deleted_ms) in groups {
-        let mut partitions = 0;
         let outcome = loop {
-            match plan(brokers, &group, &listed, &deleted).await {
-                Ok(Step::Commit(plan)) => break fill_in(brokers, *plan, &mut partitions).await,
-                Ok(Step::Returned(count)) => {
-                    partitions = count;
-                    break Ok(());
-                }
+            match returned_partitions(brokers, &group, &listed, &deleted).await {
                 Err(error) if may_pass(&error) => retry.pause(brokers).await,
-                Err(error) => break Err(error),
+                result => break result,
             }
         };
+        let partitions = outcome.as_ref().copied().unwrap_or(0);
         let advice = format!(
             "see `klamm group undo {} --at {}`",
             types::shell::name(&group),
@@ -97,23 +91,22 @@ pub async fn restore_offsets(brokers: &mut Brokers, deleted: TopicId) -> Result<
     Ok(restored)
 }
 
-/// What is left to do for one group.
-enum Step {
-    /// Nothing, because the cluster returns the offsets of this many partitions.
-    Returned(usize),
-    Commit(Box<UndoPlan>),
-}
-
 async fn copies_of(brokers: &mut Brokers, group: &str, deleted: &Bytes) -> Result<Vec<SavedOffset>> {
     let mut copies = saved_offsets(brokers, group).await?.copies;
     copies.retain(|copy| copy.cause == SaveCause::TopicDeletion as i32 && copy.topic_id == *deleted);
     Ok(copies)
 }
 
-async fn plan(brokers: &mut Brokers, group: &str, listed: &[ListedGroup], deleted: &Bytes) -> Result<Step> {
+/// The number of partitions in which the group has its saved offset again.
+async fn returned_partitions(
+    brokers: &mut Brokers,
+    group: &str,
+    listed: &[ListedGroup],
+    deleted: &Bytes,
+) -> Result<usize> {
     let mut chosen = Chosen::new();
     for copy in copies_of(brokers, group, deleted).await? {
-        if !copy.target_id.is_empty() {
+        if copy.returns_by_itself && !copy.target_id.is_empty() {
             chosen.insert((copy.topic.clone(), copy.partition), copy);
         }
     }
@@ -121,36 +114,12 @@ async fn plan(brokers: &mut Brokers, group: &str, listed: &[ListedGroup], delete
         !chosen.is_empty(),
         "the coordinator doesn't know the undeleted topic, or you may not describe it"
     );
-    let is_returned = chosen.values().all(|copy| copy.returns_by_itself);
     let count = chosen.values().filter(|copy| copy.offset >= 0).count();
-    if !is_returned {
-        return Ok(Step::Commit(Box::new(
-            UndoPlan::new(brokers, group, listed, chosen).await?,
-        )));
-    }
     if chosen.values().any(|copy| copy.is_share) {
         UndoPlan::new(brokers, group, listed, chosen)
             .await?
             .inherit_share_state(brokers)
             .await?;
     }
-    Ok(Step::Returned(count))
-}
-
-/// Commits in the partitions without an offset. `done` counts those that have the saved offset.
-async fn fill_in(brokers: &mut Brokers, mut plan: UndoPlan, done: &mut usize) -> Result<()> {
-    let partitions = &mut plan.reset.partitions;
-    partitions.retain(|it| it.after >= 0);
-    let all = partitions.len();
-    *done = partitions.iter().filter(|it| it.before == Some(it.after)).count();
-    partitions.retain(|it| it.before.is_none());
-    if !partitions.is_empty() {
-        plan.execute(brokers).await?;
-        *done += plan.reset.partitions.len();
-    }
-    ensure!(
-        *done == all,
-        "it has committed other offsets since the undelete, and these stay"
-    );
-    Ok(())
+    Ok(count)
 }

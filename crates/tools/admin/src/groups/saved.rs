@@ -15,7 +15,7 @@ use super::offsets::OFFSET_FETCH_VERSION_MAX;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 
-const UNKNOWN_CALL: &str = "only Klamm 0.4 and later save offsets for an undo";
+const UNKNOWN_CALL: &str = "only Klamm saves offsets for an undo";
 
 /// What a coordinator has saved for one group.
 #[derive(Debug, Clone)]

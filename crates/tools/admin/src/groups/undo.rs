@@ -222,7 +222,7 @@ impl UndoPlan {
         Ok(())
     }
 
-    /// In place of a reset, lets a share group inherit its whole state in a topic that was undeleted at level 5 or later.
+    /// In place of a reset, lets a share group inherit its whole state in an undeleted topic.
     /// It would at its first use, but its lag wouldn't show until then. This replaces no state, so it may be repeated.
     pub async fn inherit_share_state(&self, brokers: &mut Brokers) -> Result<()> {
         let starts = self

@@ -32,7 +32,7 @@ impl fmt::Display for MirrorError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unsupported => f.write_str(
-                "this cluster can't mirror: it runs Apache Kafka, or Klamm 0.2 or older\n\
+                "this cluster can't mirror: it runs Apache Kafka\n\
                  name the Klamm cluster that gets the records with --bootstrap-server, and its source with --from",
             ),
             Self::Refused(ErrorCode::ClusterAuthorizationFailed, message) => write!(

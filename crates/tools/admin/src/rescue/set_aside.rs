@@ -51,7 +51,7 @@ pub(super) async fn call(
         metadata_offset,
     };
     let reply = SetAsideCall::reply_in(&brokers.call(broker, &call.request()).await?)?;
-    let reply = reply.with_context(|| format!("broker {broker} doesn't know this command: it needs Klamm 0.3"))?;
+    let reply = reply.with_context(|| format!("broker {broker} doesn't know this command: it needs Klamm"))?;
     let what = format!("the request to broker {broker}");
     accepted(&what, reply.error_code.try_into()?, Some(&reply.error_message))?;
     Ok(reply)

@@ -15,7 +15,7 @@ use super::changes::{VERSION_WITH_STATES, delete_topics};
 use super::kept::{DeletedTopic, ask, ask_all, id_in, preview};
 use crate::brokers::{Brokers, metadata_request};
 use crate::connection::Cluster;
-use crate::error_advice::{accepted, is_refused_with};
+use crate::error_advice::accepted;
 use crate::words::join_ids;
 
 /// A broker that hangs delays a deletion by at most this time.
@@ -139,8 +139,5 @@ async fn purge(cluster: &mut Cluster, name: &str, id: TopicId) -> Result<bool> {
     let call = Call::Purge(PurgeTopicRequest {
         topic_id: uuid_bytes(id.0),
     });
-    match ask(cluster, &format!("purging topic {name}"), call).await {
-        Err(error) if is_refused_with(&error, ErrorCode::UnsupportedVersion) => Ok(false),
-        reply => Ok(reply?.is_some()),
-    }
+    Ok(ask(cluster, &format!("purging topic {name}"), call).await?.is_some())
 }

@@ -18,7 +18,7 @@ use crate::error_advice::accepted;
 use crate::words::utc_text;
 
 /// Why a broker doesn't answer these calls.
-pub const NO_UNDO: &str = "only Klamm 0.4 and later keep deleted topics";
+pub const NO_UNDO: &str = "only Klamm keeps deleted topics";
 /// A broker that hangs delays a drain by at most this time. Its logs then count as missing.
 const LAST_LOGS_WITHIN: Duration = Duration::from_secs(5);
 const LISTING: &str = "listing the deleted topics";
@@ -82,7 +82,7 @@ pub fn parse_topic_id(text: &str) -> Result<TopicId, String> {
     TopicId::parse(text).ok_or_else(|| "expected an id as `klamm topic list --deleted` shows it".to_owned())
 }
 
-/// The oldest deletion first, also those that were undone. `None` from Apache Kafka, and from releases before 0.4.
+/// The oldest deletion first, also those that were undone. `None` from Apache Kafka.
 pub async fn deleted_topics(cluster: &mut Cluster) -> Result<Option<Vec<DeletedTopic>>> {
     let reply = ask(cluster, LISTING, Call::List(ListKept::default())).await?;
     Ok(reply.map(|reply| reply.deletions.iter().map(DeletedTopic::from).collect()))

@@ -14,7 +14,7 @@ use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 
 /// Why a broker tells no usage.
-pub const NO_USAGE: &str = "Apache Kafka, and Klamm up to 0.4, don't report the usage of clients";
+pub const NO_USAGE: &str = "Apache Kafka doesn't report the usage of clients";
 
 /// The usage of the last seconds.
 #[derive(Debug, Default, Serialize)]

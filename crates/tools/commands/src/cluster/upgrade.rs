@@ -10,7 +10,6 @@ use admin::error_advice::accepted;
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 use metadata::levels::{LEVEL_FEATURE, Level};
-use metadata::undo::KEEP_MS;
 use terminal::connection_options::BrokerOrController;
 use terminal::output::{note, write_line};
 use wire::messages::UpdateFeaturesRequest;
@@ -60,12 +59,6 @@ impl FinishArgs {
         let response = self.connection.call(&request).await?;
         let what = "finishing the upgrade";
         accepted(what, response.error_code, response.error_message.as_deref())?;
-        if Level(versions.level) < Level::HOSTS && Level(versions.newest_level) >= Level::HOSTS {
-            note(&format!(
-                "An upgraded cluster can undo deletions and resets only if {KEEP_MS} is set. Deleted records then stay on the \
-                 disks for that time:\n  `klamm config alter broker --default -c {KEEP_MS}=24h`"
-            ));
-        }
         write_line(&format!(
             "The upgrade is finished. The cluster is at level {}.",
             versions.newest_level

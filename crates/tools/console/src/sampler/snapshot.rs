@@ -41,7 +41,7 @@ pub(crate) struct Snapshot {
     pub(crate) versions: Option<Answer<Option<Arc<Versions>>>>,
     /// The problems of mirrors, drains and separate controllers.
     pub(crate) more_care: Option<Answer<Vec<admin::cluster::Care>>>,
-    /// The newest events of the cluster's own list. Apache Kafka and Klamm 0.3 have none.
+    /// The newest events of the cluster's own list. Apache Kafka has none.
     pub(crate) kept_events: Option<Answer<Option<Arc<RecentEvents>>>>,
     /// The console has polled without a break since this time.
     pub(crate) watched_since_ms: i64,

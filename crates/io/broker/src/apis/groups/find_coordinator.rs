@@ -11,7 +11,6 @@ use coordinator::share_state::SharePartitionKey;
 use futures::future::BoxFuture;
 use metadata::MetadataImage;
 use metadata::features::serves_share_groups;
-use metadata::levels::Level;
 use mirroring::OffsetsTopic;
 use replicas::{Asker, OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use tokio::time::{Instant, timeout};
@@ -142,17 +141,7 @@ impl OffsetsTopic for BrokerContext {
 async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImage>, &'static str), ApiError> {
     let (topic, creation) = match kind {
         GROUP => (OFFSETS_TOPIC, broker.groups.creation()),
-        TRANSACTION if broker.shared.image.load().level() >= Level::TRANSACTIONS => {
-            (TRANSACTIONS_TOPIC, broker.transaction_calls.coordinator.creation())
-        }
-        TRANSACTION => {
-            return Err(ApiError::new(
-                // Every client treats this error code as fatal and stops retrying. librdkafka would retry after any
-                // other code.
-                ErrorCode::TransactionalIdAuthorizationFailed,
-                "transactions are disabled until the cluster's upgrade is finished: run `klamm cluster upgrade finish`",
-            ));
-        }
+        TRANSACTION => (TRANSACTIONS_TOPIC, broker.transaction_calls.coordinator.creation()),
         _ => return image_for_shares(broker).await,
     };
     let present = || {

@@ -92,7 +92,6 @@ fn response(image: &MetadataImage, version: i16) -> ApiVersionsResponse {
     let level = |level: u16| i16::try_from(level).unwrap_or(i16::MAX);
     let supported = KAFKA_FEATURES
         .iter()
-        .filter(|feature| feature.since <= image.level())
         .filter(|feature| feature.min > 0 || version >= FIRST_VERSION_WITH_ZERO);
     let supported = supported.map(|feature| {
         SupportedFeatureKey::default()

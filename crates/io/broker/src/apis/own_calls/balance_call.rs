@@ -44,8 +44,6 @@ async fn answer(
     access
         .check(operation, Resource::CLUSTER)
         .map_err(|_| denied(ResourceType::Cluster))?;
-    // Below this level, the controller may run a release that doesn't know the call.
-    BalanceCall::check_level(&broker.shared.image.load()).map_err(|error| ApiError::new(error.code, error.message))?;
     match ask_controller(broker, client, Request::Balance(call), DEFAULT_TIMEOUT_MS).await? {
         Response::Balance(status) => Ok(status),
         _ => Err(mismatched()),
@@ -99,8 +97,6 @@ mod tests {
         assert_eq!(send(&lone, vec![0xff]).await, ErrorCode::InvalidRequest);
         assert_eq!(cordon(true).await, ErrorCode::ClusterAuthorizationFailed);
         lone.allow(Operation::Describe, Resource::CLUSTER).await;
-        assert_eq!(cordon(true).await, ErrorCode::UnsupportedVersion);
-        lone.finish_upgrade().await;
         assert_eq!(cordon(true).await, ErrorCode::None);
         assert_eq!(cordon(false).await, ErrorCode::ClusterAuthorizationFailed);
         assert!(!is_cordoned());

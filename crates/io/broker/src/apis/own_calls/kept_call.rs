@@ -7,7 +7,6 @@ use std::sync::Arc;
 use access::{Operation, Resource, ResourceType};
 use bytes::Bytes;
 use metadata::MetadataImage;
-use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::kept_call::Call;
@@ -121,10 +120,6 @@ async fn answer(
 /// Asks the controller for previews, and applies the metadata that it had then. A broker that is behind would otherwise
 /// report a kept log as missing.
 async fn catch_up(broker: &BrokerContext, names: Vec<String>) -> Result<Vec<DeletionPreview>, ApiError> {
-    let image = broker.shared.image.load_full();
-    if image.level() < Level::HOSTS {
-        return Ok(names.iter().map(|name| image.preview_without_keeping(name)).collect());
-    }
     let request = Request::PreviewDeletion(PreviewDeletionRequest { names });
     let response = broker
         .controllers
@@ -138,10 +133,6 @@ async fn catch_up(broker: &BrokerContext, names: Vec<String>) -> Result<Vec<Dele
 }
 
 async fn current_image(broker: &BrokerContext) -> Result<Arc<MetadataImage>, ApiError> {
-    if broker.shared.image.load().level() < Level::HOSTS {
-        let message = "undo needs a finished upgrade: run `klamm cluster upgrade finish`";
-        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
-    }
     catch_up(broker, Vec::new()).await?;
     Ok(broker.shared.image.load_full())
 }

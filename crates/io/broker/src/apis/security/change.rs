@@ -1,6 +1,5 @@
 //! Sends a change of ACLs, users or tokens to the active controller.
 
-use metadata::control::check_security_level;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use types::ErrorCode;
@@ -18,7 +17,6 @@ pub(super) async fn change(
     client: &ClientConnection,
     request: Request,
 ) -> Result<Response, ApiError> {
-    check_security_level(&node.shared.image.load()).map_err(|error| ApiError::new(error.code, error.message))?;
     if request.encoded_len() > REQUEST_BYTES_MAX {
         return Err(ApiError::new(
             ErrorCode::PolicyViolation,

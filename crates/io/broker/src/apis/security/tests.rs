@@ -124,8 +124,6 @@ async fn a_broker_without_security_says_what_is_missing() {
     assert_eq!(lone.ask(1, &SaslHandshakeRequest::default()).await.error_code, 34);
     assert_eq!(lone.ask(2, &SaslAuthenticateRequest::default()).await.error_code, 34);
     assert_eq!(lone.ask(3, &DescribeAclsRequest::default()).await.error_code, 54);
-    let refused = lone.ask(0, &upsert("salted")).await.results.remove(0);
-    assert!(refused.error_code == 35 && refused.error_message.unwrap().contains("upgrade finish"));
     for code in [64, 61] {
         assert_eq!(
             lone.ask(3, &CreateDelegationTokenRequest::default()).await.error_code,

@@ -71,9 +71,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 
 /// Returns the entries to send to the controller, and the error results of the other entries.
 ///
-/// The broker refuses malformed and duplicate entries itself, for two reasons. As in Kafka, these errors take
-/// precedence over authorization errors, and the broker checks permissions first. Also, a controller of
-/// release 0.1 uses different messages for these errors.
+/// The broker refuses malformed and duplicate entries itself. As in Kafka, these errors take precedence over
+/// authorization errors, and the broker checks permissions first.
 fn check<'a>(
     image: &MetadataImage,
     access: &RequestAccess<'_>,

@@ -81,9 +81,7 @@ impl Fixture {
             _directory: directory,
         };
         let topic_id = uuid_bytes(topic_id_of(TRANSACTIONS_TOPIC).0);
-        let level = ClusterLevel {
-            level: Level::TRANSACTIONS.0,
-        };
+        let level = ClusterLevel { level: Level::OLDEST.0 };
         let topic = proto::Topic {
             topic_id: topic_id.clone(),
             name: TRANSACTIONS_TOPIC.to_owned(),

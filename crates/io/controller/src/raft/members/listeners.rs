@@ -5,9 +5,8 @@
 //! node connects to the other members on the listener that it lists first. It needs those addresses even while there is
 //! no leader, so the Raft log stores them.
 //!
-//! Nodes of Klamm 0.1 drop the listeners from the membership, so the listeners may never be stored. A member therefore
-//! works without waiting for them to be stored. It keeps announcing its listeners to the leader until its own log
-//! contains them.
+//! A member works without waiting for its listeners to be stored. It keeps announcing them to the leader until its own
+//! log contains them.
 
 use crate::raft::members::bootstrap::JOIN_DEADLINE;
 use crate::raft::node::Node;

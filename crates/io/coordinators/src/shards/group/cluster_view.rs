@@ -51,10 +51,6 @@ impl ClusterView for ImageView {
         })
     }
 
-    fn links_successors(&self) -> bool {
-        self.image.level() >= metadata::levels::Level::RECOVERY
-    }
-
     fn stores_first_views(&self) -> bool {
         self.image.level() >= metadata::levels::Level::FIRST_VIEWS
     }

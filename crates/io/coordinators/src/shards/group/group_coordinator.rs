@@ -9,7 +9,6 @@ use coordinator::{
     AssignorKind, ClusterView, CommittedTopic, GroupConfig, GroupProgress, GroupRequest, GroupResponse, GroupShard,
     ListGroupsRequest, OffsetCommitRequest, OffsetCommitResponse,
 };
-use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
 use partition::VerificationGuard;
 use partition::producer_state::ProducerEntry;
@@ -310,8 +309,8 @@ impl ImageListener for GroupCoordinator {
         self.runtime.on_image(image, delta);
         if !delta.topics_deleted.is_empty() {
             // Offsets without a topic id are removed by name, even if a new topic already has this name. A topic that
-            // a rescue has set aside keeps its offsets. Below level 3 there are no rescues.
-            let is_rescued = |id| image.level() >= Level::KEEP_AND_HEAL && delta.topics_set_aside.contains(id);
+            // a rescue has set aside keeps its offsets.
+            let is_rescued = |id| delta.topics_set_aside.contains(id);
             let deleted = delta.topics_deleted.iter().filter(|(id, _)| !is_rescued(*id));
             let deleted = deleted.flat_map(|(id, name)| [CommittedTopic::Id(*id), CommittedTopic::Name(name.clone())]);
             let deleted: Vec<CommittedTopic> = deleted.collect();

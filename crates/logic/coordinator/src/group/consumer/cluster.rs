@@ -88,11 +88,6 @@ pub trait ClusterView {
         None
     }
 
-    /// Whether undeleted topics get a [`Successor`]. Otherwise the command commits their offsets.
-    fn links_successors(&self) -> bool {
-        false
-    }
-
     /// Whether the cluster's level has records for a group's first view of a topic.
     fn stores_first_views(&self) -> bool {
         true

@@ -10,7 +10,6 @@ use crate::balance::settings::{
 use crate::control::brokers::service::elections;
 use crate::control::{ApiError, ControlDefaults, Decision};
 use crate::image::{ConfigResource, MetadataImage, config_record};
-use crate::levels::Level;
 use crate::proto::{
     BalanceAction, BalanceCall, BalanceStatus, BalancerState, MetadataRecord, NewBroker, UnpinPartitions,
 };
@@ -20,18 +19,6 @@ impl BalanceCall {
     #[must_use]
     pub fn is_read_only(&self) -> bool {
         self.dry_run || self.action == i32::from(BalanceAction::Describe)
-    }
-
-    /// Checks that the cluster has the balancer.
-    ///
-    /// # Errors
-    /// UNSUPPORTED_VERSION until the upgrade is finished.
-    pub fn check_level(image: &MetadataImage) -> Result<(), ApiError> {
-        if image.level() >= Level::BALANCE {
-            return Ok(());
-        }
-        let message = "the balancer needs a finished upgrade: run `klamm cluster upgrade finish`";
-        Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
     }
 }
 
@@ -66,7 +53,6 @@ pub fn preview_balance(
 }
 
 fn check(image: &MetadataImage, call: &BalanceCall) -> Result<(), ApiError> {
-    BalanceCall::check_level(image)?;
     let action = BalanceAction::try_from(call.action)
         .map_err(|_| ApiError::new(ErrorCode::UnsupportedVersion, "this release doesn't know the action"))?;
     if action != BalanceAction::Drain && (call.remove || call.replacement.is_some()) {
@@ -183,7 +169,7 @@ pub(in crate::control) fn new_broker_record(
     now: TimestampMs,
 ) -> Option<MetadataRecord> {
     let is_new = image.broker(id).is_none() && image.replicas_on(id) == 0 && image.partition_count() > 0;
-    let new = (is_new && image.level() >= Level::BALANCE).then_some(NewBroker {
+    let new = is_new.then_some(NewBroker {
         broker_id: id.0,
         registered_ms: now.0,
     });

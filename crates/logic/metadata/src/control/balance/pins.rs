@@ -9,7 +9,6 @@ use types::{PartitionIndex, TopicId, TopicIdPartition};
 
 use super::step::is_optional;
 use crate::image::MetadataImage;
-use crate::levels::Level;
 use crate::proto::{MetadataRecord, PinPartition};
 
 /// The pin for a reassignment to `factor` replicas. Without a factor, it is a cancellation.
@@ -40,7 +39,6 @@ fn is_levelling(image: &MetadataImage) -> bool {
     image.is_balance_requested() || image.new_brokers().next().is_some()
 }
 
-/// Below the level, optional moves wait for the end of the upgrade.
 fn pin(image: &MetadataImage, id: TopicIdPartition) -> Option<MetadataRecord> {
-    (image.level() >= Level::HOSTS && !image.is_pinned(id)).then(|| PinPartition::record(id))
+    (!image.is_pinned(id)).then(|| PinPartition::record(id))
 }

@@ -10,7 +10,6 @@ use super::status::LISTED_MAX;
 use super::step::{is_drained, is_optional};
 use crate::balance::{Goals, plan};
 use crate::image::{PartitionRegistration, numbers};
-use crate::levels::Level;
 use crate::proto::{BalanceStatus, BalancerState, BalancerStep, DrainedBroker, MoveOrder, MoveReason};
 use crate::record::uuid_bytes;
 
@@ -32,7 +31,7 @@ impl Situation<'_> {
     /// Decides what the balancer does next.
     #[must_use]
     pub fn round(&self) -> BalancerRound {
-        if self.image.level() < Level::BALANCE || self.image.is_restore_unfinished() {
+        if self.image.is_restore_unfinished() {
             return BalancerRound::default();
         }
         let mut step = BalancerStep {

@@ -8,7 +8,6 @@ use crate::balance::settings::BrokerMode;
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder, difference};
 use crate::control::{ControlContext, Decision, unregister_broker};
 use crate::image::{BalancerMove, MetadataImage, PartitionRegistration, broker_ids};
-use crate::levels::Level;
 use crate::proto::{
     BalancerStep, BalancerStepResponse, DrainedBroker, ForgetMoves, MetadataRecord, MoveOrder, MoveReason,
     UnregisterBrokerRequest,
@@ -104,11 +103,7 @@ fn start(image: &MetadataImage, order: &MoveOrder, context: &ControlContext<'_>)
         is_resting: is_optional(order.reason()) || last.is_some_and(|moved| moved.is_resting),
         is_running: true,
         bytes_per_second: context.defaults.balance.bytes_per_second,
-        replica_bytes: if image.level() >= Level::HOSTS {
-            order.replica_bytes
-        } else {
-            0
-        },
+        replica_bytes: order.replica_bytes,
     };
     let removing = if bugs::is_planted(bugs::Bug::BalanceDropsReplicaEarly) {
         Vec::new()

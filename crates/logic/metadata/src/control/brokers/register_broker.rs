@@ -124,7 +124,11 @@ pub fn register_broker(
         .into(),
     );
     records.extend(new_broker_record(image, id, context.now));
-    records.extend(unknown_ids_record(image, context.now).filter(|_| request.has_seen_lost_metadata));
+    records.extend(
+        request
+            .has_seen_lost_metadata
+            .then(|| unknown_ids_record(image, context.now)),
+    );
     // A log copied from another cluster may have producer ids that this cluster hasn't allocated. Skip these ids, so
     // that no new producer inherits an old one's sequences, producer epoch and coordinator epoch.
     if let Some(highest) = request.highest_producer_id

@@ -2,27 +2,16 @@
 
 use types::{BrokerId, TopicIdPartition};
 
-use crate::balance::settings::{BROKER_MODE, BROKER_REMOVE, BROKER_REPLACEMENT, SERVICE_KEYS};
+use crate::balance::settings::{BROKER_REPLACEMENT, SERVICE_KEYS};
 use crate::control::ControlDefaults;
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
 use crate::image::{ConfigMap, ConfigResource, MetadataImage, config_record};
-use crate::levels::Level;
 use crate::proto::MetadataRecord;
 
 /// Checks the dynamic configuration that a broker would have after a change.
 pub(crate) fn check_change(image: &MetadataImage, id: BrokerId, after: &ConfigMap) -> Result<(), String> {
     let before = image.broker_config(Some(id));
     let changed = |key: &str| after.get(key).filter(|value| before.get(key) != Some(*value));
-    if image.level() < Level::BALANCE
-        && let Some(key) = [BROKER_MODE, BROKER_REPLACEMENT, BROKER_REMOVE]
-            .into_iter()
-            .find(|key| changed(key).is_some())
-    {
-        return Err(format!(
-            "{key} can be set once the upgrade to {} is finished",
-            Level::BALANCE.release()
-        ));
-    }
     match changed(BROKER_REPLACEMENT)
         .and_then(|value| value.trim().parse().ok())
         .map(BrokerId)

@@ -11,7 +11,6 @@ use crate::control::partitions::min_isr_change;
 use crate::control::topics::coordinator_topics::keep_state;
 use crate::control::{ConfigRules, ControlContext, Decision};
 use crate::image::{ConfigMap, ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, config_record};
-use crate::levels::Level;
 use crate::proto::{
     AlterConfigsItem, AlterConfigsRequest, AlterConfigsResponse, AlterConfigsResult, ConfigAlteration, ConfigOperation,
     MetadataRecord,
@@ -147,7 +146,6 @@ pub fn altered(
     judged.retain(|key, value| keys.contains(key.as_str()) || rules.holds(&resource, key, value));
     rules.validate(&resource, &judged)?;
     tiered_topics::check_change(image, &resource, &judged).map_err(AlterConfigsError::InvalidConfig)?;
-    check_order(image, &judged)?;
     check_min_isr(&resource, before, &mut after, item.replace_all)?;
     if let ConfigResource::Topic(name) = &resource {
         schemas::check_configs(image, name, &after).map_err(AlterConfigsError::InvalidConfig)?;
@@ -157,16 +155,6 @@ pub fn altered(
         service::check_change(image, id, &after).map_err(AlterConfigsError::Invalid)?;
     }
     Ok((resource, after))
-}
-
-/// A broker of release 0.3 would ignore a share group's order.
-fn check_order(image: &MetadataImage, configs: &ConfigMap) -> Result<(), AlterConfigsError> {
-    match configs.keys().find(|key| key.starts_with("klamm.share.order")) {
-        Some(key) if image.level() < Level::HOSTS => Err(AlterConfigsError::InvalidConfig(format!(
-            "{key} needs a finished upgrade: run `klamm cluster upgrade finish`"
-        ))),
-        _ => Ok(()),
-    }
 }
 
 fn resource_of(image: &MetadataImage, item: &AlterConfigsItem) -> Result<ConfigResource, AlterConfigsError> {

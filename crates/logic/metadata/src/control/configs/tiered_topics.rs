@@ -7,7 +7,6 @@ use types::TopicName;
 
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::image::{ConfigMap, ConfigResource, MetadataImage, TopicImage};
-use crate::levels::Level;
 use crate::proto::SupportedFeature;
 
 const BUCKET_FEATURE: &str = "klamm.bucket";
@@ -94,9 +93,6 @@ fn check_start(image: &MetadataImage, name: &TopicName) -> Result<(), String> {
         return Err(format!(
             "the internal topic {name} can't be tiered: its coordinators read only local records"
         ));
-    }
-    if image.level() < Level::BUCKET {
-        return Err("tiered storage needs a finished upgrade: run `klamm cluster upgrade finish`".to_owned());
     }
     match image.brokers().find(|broker| !has_bucket(&broker.features)) {
         Some(broker) => Err(format!(

@@ -8,7 +8,6 @@ use crate::control::audit::{balance_call, is_housekeeping, principal};
 use crate::control::{ChangeReport, Decision};
 use crate::events::EventBatch;
 use crate::image::MetadataImage;
-use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::{
     ClusterEvent, ControlRequest, EventKind, MetadataRecord, ReportEventsRequest, ReportEventsResponse,
@@ -22,7 +21,7 @@ pub(in crate::control) fn event_records(
     (before, after): (&MetadataImage, &MetadataImage),
     now: TimestampMs,
 ) -> Vec<MetadataRecord> {
-    let is_kept = !records.is_empty() && after.level() >= Level::HOSTS;
+    let is_kept = !records.is_empty();
     let Some(kind) = request.request.as_ref().filter(|_| is_kept) else {
         return Vec::new();
     };

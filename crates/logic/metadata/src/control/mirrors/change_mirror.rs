@@ -8,11 +8,10 @@ use types::{ErrorCode, TopicName};
 use super::copy_acls::copy_acls;
 use super::copy_groups::copy_groups;
 use super::copy_topics::copy_topics;
-use super::schemas::{after_stop, check_settings, set_need};
+use super::schemas::{after_stop, set_need};
 use super::states::{set_state, stop};
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::MetadataImage;
-use crate::levels::Level;
 use crate::proto::change_mirror_request::Change;
 use crate::proto::{
     ChangeMirrorRequest, ChangeMirrorResponse, MetadataRecord, Mirror, MirrorRule, MirrorSource, RemoveMirror,
@@ -62,12 +61,8 @@ pub(in crate::control) fn change_mirror(
 /// Checks that a mirror of this name can be created.
 ///
 /// # Errors
-/// The upgrade isn't finished, the name is invalid, or the cluster has too many mirrors.
+/// The name is invalid, or the cluster has too many mirrors.
 pub fn check_new_mirror(image: &MetadataImage, name: &str) -> Result<(), ApiError> {
-    if image.level() < Level::MIRRORS {
-        let message = "a mirror needs a finished upgrade: run `klamm cluster upgrade finish`";
-        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
-    }
     if TopicName::new(name).validate().is_err() {
         return Err(invalid(
             "a mirror's name has 1 to 249 letters, digits, '.', '_' and '-'",
@@ -96,7 +91,6 @@ fn current<'a>(image: &'a MetadataImage, request: &ChangeMirrorRequest) -> Resul
 
 fn create(image: &MetadataImage, name: &str, source: &MirrorSource) -> Result<Vec<MetadataRecord>, ApiError> {
     check_new_mirror(image, name)?;
-    check_settings(image, source)?;
     match image.mirror(name) {
         Some(present) if present.source_cluster_id == source.cluster_id && present.settings == source.settings => {
             Ok(Vec::new())
@@ -124,7 +118,6 @@ fn alter(image: &MetadataImage, mirror: &Mirror, source: &MirrorSource) -> Resul
             "a mirror can't change to another source",
         ));
     }
-    check_settings(image, source)?;
     let settings = source.settings.clone();
     Ok(versioned(
         image,

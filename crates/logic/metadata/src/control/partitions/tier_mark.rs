@@ -5,12 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use types::{BrokerEpoch, BrokerId, ErrorCode};
+use types::{BrokerEpoch, BrokerId};
 
 use crate::control::decision::check_broker_epoch;
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::MetadataImage;
-use crate::levels::Level;
 use crate::proto::{
     BucketState, ChangeBucketRequest, ChangeBucketResponse, MarkProposal, MetadataRecord, NewGenerationRequest,
     NewGenerationResponse, TierMark,
@@ -28,10 +27,6 @@ pub fn change_bucket(
 ) -> Result<Decision<ChangeBucketResponse>, ApiError> {
     let leader = BrokerId(request.broker_id);
     check_broker_epoch(image, leader, BrokerEpoch(request.broker_epoch))?;
-    if image.level() < Level::BUCKET {
-        let message = "the bucket needs a finished upgrade: run `klamm cluster upgrade finish`";
-        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
-    }
     let mut decision = Decision::unchanged(ChangeBucketResponse::default());
     if image.bucket().is_none() {
         let state = BucketState {

@@ -12,5 +12,4 @@ pub(super) use alter_scram_credentials::alter_scram_credentials;
 pub(super) use create_acls::create_acls;
 pub(super) use create_token::create_token;
 pub(super) use delete_acls::delete_acls;
-pub use limits::check_security_level;
 pub(super) use token_expiry::{expire_token, remove_expired_tokens, renew_token};

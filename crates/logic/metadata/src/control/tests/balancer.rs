@@ -8,7 +8,7 @@ use crate::balance::settings::BalancePolicy;
 use crate::control::{Loads, SMALL_MOVES_MAX, preview_balance};
 use crate::image::MetadataImage;
 use crate::levels::{Level, Release};
-use crate::proto::BalanceAction::{Balance, Cancel, Cordon, Describe, Drain, Maintenance, Resume};
+use crate::proto::BalanceAction::{Balance, Cancel, Cordon, Drain, Maintenance, Resume};
 use crate::proto::control_request::Request;
 use crate::proto::{
     BalanceCall, BalancerStep, ClusterLevel, LoadReport, MoveReason, RemoveTopic, ReplicaSize, UnregisterBrokerRequest,
@@ -275,12 +275,12 @@ fn new_brokers_fill_together_after_the_delay_and_only_once() {
 #[test]
 fn an_upgraded_cluster_moves_nothing_until_its_operator_says_so() {
     let mut test = Balanced::new(0, 0, &[]);
-    test.cluster = Cluster::at(Level(2), 1);
+    test.cluster = Cluster::unmarked(2);
+    test.cluster.adopt();
     test.cluster.start(1, false);
     for name in ["a", "b", "c", "d"] {
         test.cluster.topic(name, &[1]);
     }
-    assert_eq!(test.send(call(Describe, 0)), ErrorCode::UnsupportedVersion);
     test.cluster
         .image
         .replay(&ClusterLevel { level: Level::NEWEST.0 }.into())
@@ -288,7 +288,12 @@ fn an_upgraded_cluster_moves_nothing_until_its_operator_says_so() {
     test.cluster.start(2, false);
     test.cluster.now = TimestampMs(60 * MINUTE);
     assert_eq!((test.round().step, test.status().policy.as_str()), (None, "leaders"));
-    test.cluster.defaults.balance.policy = Some(BalancePolicy::NewBrokers);
+    test.cluster.set_config(
+        crate::proto::ConfigResourceType::Broker,
+        "",
+        crate::balance::settings::POLICY,
+        None,
+    );
     test.settle();
     assert_eq!(test.count(2), 2);
 }

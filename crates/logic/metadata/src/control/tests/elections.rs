@@ -10,7 +10,7 @@ use crate::proto::control_request::Request;
 
 /// `comparisons` has the elections of later levels.
 fn three_brokers_of_level_5() -> Cluster {
-    let mut cluster = Cluster::at(Level::JOURNAL, 2);
+    let mut cluster = Cluster::at(Level::OLDEST, 2);
     (1..=3).for_each(|broker| cluster.start(broker, false));
     cluster
 }

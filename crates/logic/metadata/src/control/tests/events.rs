@@ -5,7 +5,6 @@ use types::TimestampMs;
 
 use super::cluster::Cluster;
 use crate::events::{BATCH_EVENTS_MAX, EventBatch, EventList, KIND_EVENTS_MAX};
-use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::*;
 
@@ -107,21 +106,6 @@ fn a_repeated_report_is_stored_once_and_is_shortened() {
     cluster.request(report);
     let stored = texts(&cluster);
     assert!(stored.len() == 1 && stored[0].len() <= 512 && stored[0].ends_with("€z"));
-}
-
-#[test]
-fn a_cluster_with_older_nodes_has_no_events() {
-    let mut cluster = Cluster::at(Level(3), 1);
-    cluster.defaults.keeps_events = true;
-    cluster.start(1, false);
-    let events = vec![ClusterEvent::default()];
-    assert_ne!(
-        cluster
-            .request(Request::ReportEvents(ReportEventsRequest { events }))
-            .error_code,
-        0
-    );
-    assert!(texts(&cluster).is_empty());
 }
 
 #[test]

@@ -9,7 +9,6 @@ use types::{BrokerId, ErrorCode};
 use super::cluster::{Cluster, code};
 use crate::control::{ConfigRules, KafkaConfigRules};
 use crate::image::{ConfigMap, ConfigResource};
-use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{self, ConfigAlteration, ConfigOperation, ConfigResourceType};
@@ -190,16 +189,4 @@ fn an_invalid_stored_value_does_not_prevent_other_changes() {
     assert_eq!(cluster.set_config(broker, "", "max.connections", None), ErrorCode::None);
     let left = cluster.image.broker_config(None);
     assert!(!left.contains_key("max.connections") && left.contains_key("log.retention.ms"));
-}
-
-#[test]
-fn the_order_of_a_share_group_needs_a_finished_upgrade() {
-    for (level, expected) in [(Level(3), ErrorCode::InvalidConfig), (Level::HOSTS, ErrorCode::None)] {
-        let mut cluster = Cluster::at(level, 1);
-        cluster.config_rules = Box::new(KafkaConfigRules::default());
-        for (key, value) in [("klamm.share.order", "key"), ("klamm.share.order.handover.ms", "0")] {
-            let answer = cluster.set_config(ConfigResourceType::Group, "workers", key, Some(value));
-            assert_eq!(answer, expected, "{key}");
-        }
-    }
 }

@@ -4,13 +4,12 @@ use config::{ShareConfig, StreamsConfig};
 use types::ErrorCode;
 
 use super::cluster::Cluster;
-use super::levels::raise;
 use crate::features::{
     GROUP_VERSION, KAFKA_FEATURES, KafkaFeature, SHARE_VERSION, STREAMS_VERSION, serves_dead_letters,
     serves_share_groups, serves_streams_groups,
 };
 use crate::image::{ConfigResource, MetadataImage, config_record};
-use crate::levels::{Level, Release};
+use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::{FeatureUpdate, UpdateFeaturesRequest, UpgradeType};
 
@@ -111,11 +110,8 @@ fn served(image: &MetadataImage) -> [bool; 3] {
 }
 
 #[test]
-fn share_groups_and_streams_groups_come_with_the_finished_upgrade() {
-    let mut cluster = Cluster::at(Level::SECURITY, 1);
-    assert_eq!(served(&cluster.image), [false; 3]);
-    assert_ne!(update(&mut cluster, SHARE_VERSION, 1, UpgradeType::Upgrade), 0);
-    assert_eq!(raise(&mut cluster, 3, Some(Release::current())), "");
+fn share_groups_and_streams_groups_follow_their_features() {
+    let mut cluster = Cluster::new(1);
     assert_eq!(served(&cluster.image), [true; 3]);
     assert_eq!(update(&mut cluster, STREAMS_VERSION, 0, UpgradeType::SafeDowngrade), 0);
     assert_eq!(update(&mut cluster, SHARE_VERSION, 0, UpgradeType::SafeDowngrade), 0);
@@ -126,7 +122,7 @@ fn share_groups_and_streams_groups_come_with_the_finished_upgrade() {
 
 #[test]
 fn a_group_has_its_dead_letter_topic_only_at_share_version_2() {
-    let mut cluster = Cluster::at(Level::KEEP_AND_HEAL, 1);
+    let mut cluster = Cluster::new(1);
     let group = ConfigResource::Group("g".to_owned());
     let record = config_record(&group, "errors.deadletterqueue.topic.name", Some("dlq.g"));
     cluster.image.replay(&record).unwrap();

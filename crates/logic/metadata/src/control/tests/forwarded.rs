@@ -251,7 +251,7 @@ fn each_change_is_described_with_its_principal_and_without_secrets() {
     ] {
         assert_eq!(codes(&mut cluster, "root", request), [0]);
     }
-    // A broker before release 0.3 names no client.
+    // A broker's own request names no client.
     assert_eq!(cluster.request(delete_all_acls()).error_code, 0);
     let lines = cluster.changes.iter();
     let lines: Vec<String> = lines

@@ -3,7 +3,6 @@
 use types::{BrokerId, ErrorCode, LeaderEpoch, TopicId, TopicIdPartition, TopicName, Uuid};
 
 use super::cluster::{Cluster, code};
-use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::record::uuid_bytes;
 use crate::{ImageDelta, LogFate, MetadataImage, StoredLog, fate_of, proto};
@@ -57,12 +56,16 @@ fn a_log_is_deleted_only_on_proof() {
 }
 
 #[test]
-fn below_level_3_the_image_lists_no_deletion() {
-    let mut cluster = Cluster::at(Level(2), 1);
-    cluster.start(1, false);
+fn the_replay_of_a_deletion_below_level_3_lists_none() {
+    let mut cluster = Cluster::with_brokers(1, 1);
     let id = cluster.topic("t", &[1]);
-    delete(&mut cluster);
-    assert!(cluster.image.to_records().all(|record| record.allowed_at(Level(2))));
+    let is_of_level_1 = |record: &proto::MetadataRecord| {
+        !matches!(record.record, Some(proto::metadata_record::Record::ClusterLevel(_)))
+    };
+    cluster.image =
+        MetadataImage::from_snapshot(cluster.image.offset(), cluster.image.to_records().filter(is_of_level_1)).unwrap();
+    let topic_id = crate::record::uuid_bytes(id.topic_id.0);
+    cluster.image.replay(&proto::RemoveTopic { topic_id }.into()).unwrap();
     assert!(matches!(fate(&cluster.image, 1, id, 0), LogFate::SetAside(_)));
 }
 

@@ -4,7 +4,6 @@ use bytes::Bytes;
 use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TopicIdPartition};
 
 use super::cluster::{Cluster, code};
-use crate::levels::Level;
 use crate::proto::change_mirror_request::Change;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
@@ -119,14 +118,6 @@ fn a_group_gets_the_changes_of_the_source_and_keeps_its_own_settings() {
         assert_eq!(Vec::from_iter(configs.values().cloned()).join(" "), expected);
     }
     assert_eq!(version(&cluster), before);
-}
-
-#[test]
-fn a_mirror_needs_level_3() {
-    assert_eq!(
-        change(&mut Cluster::at(Level(2), 1), creation()),
-        ErrorCode::UnsupportedVersion
-    );
 }
 
 #[test]

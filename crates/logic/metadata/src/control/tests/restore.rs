@@ -124,7 +124,9 @@ fn a_restore_keeps_the_balancers_default_but_not_its_work() {
         };
         lost.replay_all(&[state.into(), note.into()]).unwrap();
         let image = finish(with_log(&[]), &request(&lost), &[1, 2, 3]).image;
-        assert_eq!(image.is_founded_with_balancer(), is_founded_with_balancer);
+        let policy = image.broker_config(None).get("klamm.balance").map(String::as_str);
+        assert_eq!(policy, (!is_founded_with_balancer).then_some("leaders"));
+        assert!(!image.needs_adoption());
         assert_eq!((image.last_move(ids[0]), image.new_brokers().count()), (None, 0));
         assert!(!image.is_balance_requested());
     }

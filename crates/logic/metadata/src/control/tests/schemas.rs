@@ -4,7 +4,6 @@ use types::ErrorCode;
 
 use super::cluster::{Cluster, code};
 use crate::image::ConfigMap;
-use crate::levels::Level;
 use crate::proto::ConfigResourceType;
 use crate::proto::control_request::Request;
 use crate::schemas::{OWNED_KEY, SCHEMAS_TOPIC, check_configs, is_registrys, registry_feature};
@@ -23,17 +22,12 @@ fn add_registry(cluster: &mut Cluster) {
 }
 
 #[test]
-fn a_check_needs_a_finished_upgrade_and_a_registry() {
+fn a_check_needs_a_registry() {
     let check = |cluster: &Cluster, value: &str| {
         let mut configs = ConfigMap::new();
         configs.insert("klamm.schema.value".to_owned(), value.to_owned());
         check_configs(&cluster.image, &"t".into(), &configs)
     };
-    assert!(
-        check(&Cluster::at(Level(3), 1), "off")
-            .unwrap_err()
-            .contains("upgrade finish")
-    );
     let mut cluster = Cluster::with_brokers(1, 1);
     assert_eq!(check(&cluster, "off"), Ok(()));
     assert!(

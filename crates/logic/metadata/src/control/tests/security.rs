@@ -6,7 +6,6 @@ use types::{ErrorCode, TimestampMs};
 use super::cluster::Cluster;
 use crate::MetadataImage;
 use crate::control::{AnyConfig, ControlContext, MutationAccount, Unmetered, decide_batch};
-use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::*;
@@ -120,18 +119,6 @@ fn the_acls_of_a_request_change_in_one_entry_or_not_at_all() {
 }
 
 #[test]
-fn nothing_is_written_before_the_upgrade_is_finished() {
-    let mut cluster = Cluster::at(Level::FIRST, 1);
-    for request in [
-        create_acls([1]),
-        alter_users(&[], vec![user("ann", 1, 4096)]),
-        create_token("t", 1),
-    ] {
-        assert_eq!(ask(&mut cluster, request), Err(ErrorCode::UnsupportedVersion));
-    }
-}
-
-#[test]
 fn each_user_gets_the_error_of_kafka() {
     let mut cluster = Cluster::new(1);
     let users = vec![
@@ -188,7 +175,7 @@ fn a_new_cluster_gets_the_formatted_levels_of_the_features_that_can_be_set() {
     let formatted = [(TRANSACTION_VERSION, 1), ("metadata.version", 30), ("share.version", 1)];
     let request = BootstrapRequest {
         cluster_id: "castle".to_owned(),
-        level: 2,
+        level: 6,
         first_users: Vec::new(),
         first_features: first_levels(&formatted.map(|(name, level)| (name.to_owned(), level)).into()),
     };

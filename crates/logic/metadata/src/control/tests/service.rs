@@ -8,7 +8,6 @@ use super::placement::{counts, grow, placed};
 use super::topics::item;
 use crate::balance::log_dir_features;
 use crate::balance::settings::{BROKER_MODE, BROKER_REPLACEMENT, CORDONED_LOG_DIRS};
-use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::{self, ConfigResourceType};
 
@@ -146,15 +145,4 @@ fn a_dead_broker_takes_a_mode_and_loses_it_with_its_registration() {
         broker_id: 1,
     }));
     assert!(cluster.image.broker_config(Some(BrokerId(1))).is_empty());
-}
-
-#[test]
-fn a_mode_waits_for_the_end_of_the_upgrade() {
-    let mut cluster = Cluster::at(Level(2), 1);
-    cluster.start(1, false);
-    assert_eq!(
-        try_set(&mut cluster, 1, BROKER_MODE, "drain"),
-        ErrorCode::InvalidRequest
-    );
-    set(&mut cluster, 1, CORDONED_LOG_DIRS, "*");
 }

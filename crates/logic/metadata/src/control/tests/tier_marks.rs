@@ -4,13 +4,12 @@ use types::TopicIdPartition;
 
 use super::cluster::Cluster;
 use crate::MetadataImage;
-use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{ChangeBucketRequest, MarkProposal, SetTopicAsideRequest, TierMark};
 
-fn cluster(level: Level) -> (Cluster, TopicIdPartition) {
-    let mut cluster = Cluster::at(level, 1);
+fn cluster() -> (Cluster, TopicIdPartition) {
+    let mut cluster = Cluster::new(1);
     (1..=2).for_each(|id| cluster.start(id, false));
     let id = cluster.topic("orders", &[1, 2]);
     (cluster, id)
@@ -40,7 +39,7 @@ fn propose(cluster: &mut Cluster, broker_id: i32, leader_epoch: i32, mark: TierM
 
 #[test]
 fn only_the_current_leader_replaces_the_current_mark() {
-    let (mut cluster, id) = cluster(Level::BUCKET);
+    let (mut cluster, id) = cluster();
     assert!(!propose(&mut cluster, 2, 0, mark(id, 0, 0, 10)));
     assert!(propose(&mut cluster, 1, 0, mark(id, 0, 0, 10)));
     assert!(!propose(&mut cluster, 1, 0, mark(id, 0, 0, 20)));
@@ -59,7 +58,7 @@ fn only_the_current_leader_replaces_the_current_mark() {
 
 #[test]
 fn a_tier_neither_loses_its_end_nor_gets_deleted_records_back() {
-    let (mut cluster, id) = cluster(Level::BUCKET);
+    let (mut cluster, id) = cluster();
     assert!(propose(&mut cluster, 1, 0, mark(id, 0, 5, 20)));
     assert!(!propose(&mut cluster, 1, 0, mark(id, 1, 5, 10)));
     assert!(!propose(&mut cluster, 1, 0, mark(id, 1, 4, 20)));
@@ -67,15 +66,8 @@ fn a_tier_neither_loses_its_end_nor_gets_deleted_records_back() {
 }
 
 #[test]
-fn a_cluster_that_can_be_rolled_back_gets_no_mark() {
-    let (mut cluster, id) = cluster(Level::SECURITY);
-    assert!(!propose(&mut cluster, 1, 0, mark(id, 0, 0, 10)));
-    assert_eq!(cluster.image.bucket(), None);
-}
-
-#[test]
 fn a_topic_with_tiered_records_is_not_set_aside() {
-    let (mut cluster, id) = cluster(Level::BUCKET);
+    let (mut cluster, id) = cluster();
     assert!(propose(&mut cluster, 1, 0, mark(id, 0, 0, 10)));
     let name = "orders".to_owned();
     assert_ne!(
@@ -89,7 +81,7 @@ fn a_topic_with_tiered_records_is_not_set_aside() {
 
 #[test]
 fn after_a_loss_of_metadata_the_cluster_leaves_its_generation_unswept() {
-    let (mut cluster, id) = cluster(Level::BUCKET);
+    let (mut cluster, id) = cluster();
     assert!(propose(
         &mut cluster,
         1,

@@ -5,7 +5,7 @@ use types::ErrorCode;
 use super::cluster::{Cluster, code};
 use crate::control::configs::tiered_topics::{check_change, unserved_topic};
 use crate::image::{ConfigMap, ConfigResource};
-use crate::levels::{Level, Release};
+use crate::levels::Release;
 use crate::proto::control_request::Request;
 use crate::proto::{ConfigResourceType, MetadataRecord, RegisterBrokerRequest, TierMark};
 use crate::record::uuid_bytes;
@@ -53,19 +53,13 @@ fn a_tiered_topic_and_a_broker_without_a_bucket_exclude_each_other() {
 }
 
 #[test]
-fn neither_an_internal_topic_nor_an_unfinished_upgrade_is_tiered() {
-    for (level, topic, reason) in [
-        (Level::BUCKET, "__share_group_state", "internal topic"),
-        (Level(2), "t", "klamm cluster upgrade finish"),
-    ] {
-        let checked = check(
-            &Cluster::at(level, 1),
-            &ConfigResource::Topic(topic.into()),
-            ENABLE,
-            "true",
-        );
-        assert!(checked.unwrap_err().contains(reason));
-    }
+fn an_internal_topic_is_not_tiered() {
+    let topic = ConfigResource::Topic("__share_group_state".into());
+    assert!(
+        check(&Cluster::new(1), &topic, ENABLE, "true")
+            .unwrap_err()
+            .contains("internal topic")
+    );
 }
 
 #[test]

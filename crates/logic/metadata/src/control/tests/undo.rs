@@ -114,11 +114,11 @@ fn the_name_of_a_kept_topic_is_free_and_a_new_topic_inherits_nothing() {
 
 #[test]
 fn an_upgraded_cluster_keeps_topics_only_after_the_key_is_set() {
-    for (level, file, deadline) in [(3, Some(7), None), (4, None, None), (4, Some(7), Some(7))] {
-        let mut cluster = Cluster::at(Level(3), 1);
-        cluster.start(1, false);
-        cluster.image.replay(&proto::ClusterLevel { level }.into()).unwrap();
+    for (file, deadline) in [(None, None), (Some(7), Some(7))] {
+        let mut cluster = Cluster::unmarked(3);
         cluster.defaults.undo.keep_ms = file;
+        cluster.adopt();
+        cluster.start(1, false);
         cluster.topic("t", &[1]);
         assert_eq!(cluster.delete("t").map(|kept| kept.deadline_ms), deadline);
     }

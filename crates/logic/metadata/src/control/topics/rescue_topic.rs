@@ -9,7 +9,6 @@ use super::assignment::{check_replicas, partition_records};
 use super::create_topics::{CreateTopicError, EarlierTopics, check_name, topic_configs};
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MetadataImage, PartitionRegistration, broker_ids, config_record, topic_ids};
-use crate::levels::Level;
 use crate::proto::{
     ConfigEntry, MetadataRecord, ProducerIds, RescueTopicRequest, RescueTopicResponse, RescuedPartition, RescuedTopic,
     SetTopicAside, SetTopicAsideRequest, SetTopicAsideResponse, Topic,
@@ -54,16 +53,12 @@ pub fn set_topic_aside(
 /// succeeds.
 ///
 /// # Errors
-/// The upgrade isn't finished, or the name, the configuration, the id or a list of replicas is invalid.
+/// The name, the configuration, the id or a list of replicas is invalid.
 pub fn rescue_topic(
     image: &MetadataImage,
     request: &RescueTopicRequest,
     context: &mut ControlContext<'_>,
 ) -> Result<Decision<RescueTopicResponse>, ApiError> {
-    if image.level() < Level::KEEP_AND_HEAL {
-        let message = "a rescue needs a finished upgrade: run `klamm cluster upgrade finish`";
-        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
-    }
     let (name, topic_id) = (TopicName::new(&request.name), request.topic_id.clone());
     let namesake = image.topic(&request.name);
     if namesake.is_some_and(|topic| uuid_bytes(topic.id.0) == topic_id) {
@@ -136,10 +131,9 @@ fn add_origin(
             .is_none_or(|topic| topic.name.as_str() == request.name)
     });
     let strangers = topic_ids(&request.strangers).map_err(invalid)?;
-    let strangers = strangers.iter().filter(|_| image.level() >= Level::RECOVERY);
     let rescued = RescuedTopic {
         topic_id: uuid_bytes(id.0),
-        strangers: strangers.map(|id| uuid_bytes(id.0)).collect(),
+        strangers: strangers.iter().map(|id| uuid_bytes(id.0)).collect(),
     };
     records.push(rescued.into());
     records.extend(image.succession(id, &former));
@@ -163,11 +157,7 @@ fn partition_record(
     let registration = PartitionRegistration {
         last_known_elr: holders,
         leader_epoch,
-        undelete_epoch: if image.level() >= Level::HOSTS {
-            leader_epoch
-        } else {
-            LeaderEpoch(0)
-        },
+        undelete_epoch: leader_epoch,
         ..PartitionRegistration::new(replicas, Vec::new())
     };
     let partition = PartitionIndex(index);

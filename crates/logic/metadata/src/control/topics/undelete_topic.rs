@@ -92,11 +92,7 @@ pub(in crate::control) fn undelete_topic(
         is_undeleted: true,
         deadline_ms: kept.deadline_ms.max(context.now.0.saturating_add(OFFSETS_GRACE_MS)),
         marks: Vec::new(),
-        returned_ends: if image.level() >= Level::RECOVERY {
-            request.end_offsets.clone()
-        } else {
-            Vec::new()
-        },
+        returned_ends: request.end_offsets.clone(),
         ..kept.clone()
     };
     records.push(undeleted.into());

@@ -30,7 +30,7 @@ impl Questions<'_> {
         {
             return match ActivityCall::reply_in(&response) {
                 Ok(Some(reply)) if reply.error_code == 0 => Ok(reply),
-                Ok(None) => Err("only Klamm 0.4 and later report that".to_owned()),
+                Ok(None) => Err("only Klamm reports that".to_owned()),
                 _ => Err(format!("broker {broker} has refused the request")),
             };
         }

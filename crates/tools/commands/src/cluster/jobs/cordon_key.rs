@@ -3,10 +3,8 @@
 use admin::advice::completed;
 use admin::balance::Job;
 use admin::brokers::Brokers;
-use admin::cluster::Versions;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs, describe_each};
 use anyhow::{Result, bail};
-use metadata::levels::Level;
 
 use super::arguments::JobOptions;
 use super::run::Report;
@@ -20,11 +18,8 @@ pub(super) async fn run(job: Job, id: i32, options: &JobOptions) -> Result<()> {
     let entries = describe_each(&mut brokers, std::slice::from_ref(&resource))
         .await?
         .concat();
-    // Earlier releases of Klamm accept the key, and ignore it.
-    let versions = Versions::ask_one(&mut brokers.take_any().await?).await?;
-    let is_ignored = versions.is_some_and(|it| Level(it.newest_level) < Level::BALANCE || !it.waiting_for.is_empty());
-    let Some(entry) = entries.iter().find(|it| it.key == KEY && !it.read_only && !is_ignored) else {
-        bail!("this cluster has no cordons: all nodes must run at least Klamm 0.3 or Apache Kafka 4.3");
+    let Some(entry) = entries.iter().find(|it| it.key == KEY && !it.read_only) else {
+        bail!("this cluster has no cordons: all nodes must run Klamm, or at least Apache Kafka 4.3");
     };
     let is_in_file = entry.synonyms.iter().any(|it| it.source == "STATIC_BROKER_CONFIG");
     let change = match job {

@@ -50,7 +50,6 @@ impl Queue {
     /// As [`Self::new`], with the order of keys.
     pub(super) async fn ordered() -> Self {
         let queue = Self::new().await;
-        queue.lone.replay(proto::ClusterLevel { level: 4 }.into()).await;
         queue.set("klamm.share.order", "key").await;
         queue
     }
@@ -58,7 +57,6 @@ impl Queue {
     /// A queue with the default settings.
     pub(super) async fn at_latest() -> Self {
         let lone = LoneBroker::with_topics(&[TOPIC, LETTERS]).await;
-        lone.finish_upgrade().await;
         let topic_id = uuid_bytes(topic_id_of(SHARE_STATE_TOPIC).0);
         let topic = proto::Topic {
             topic_id: topic_id.clone(),

@@ -3,7 +3,6 @@
 use std::pin::pin;
 
 use coordinator::share_state::StateMarks;
-use metadata::proto::ClusterLevel;
 use share::AckType::{Accept, Reject, Release};
 use tokio::time::sleep;
 use types::{ErrorCode, Offset, PartitionIndex};
@@ -99,7 +98,6 @@ async fn the_next_leader_writes_a_waiting_dead_letter_although_no_member_fetches
 #[tokio::test(start_paused = true)]
 async fn only_an_election_that_loses_records_takes_the_group_back() {
     let queue = Queue::new().await;
-    queue.lone.replay(ClusterLevel { level: 4 }.into()).await;
     queue.produce(2).await;
     let (mut member, broker) = (queue.member("a"), queue.lone.context());
     assert_eq!(member.fetch(9).await, [(0, 1, 1)]);

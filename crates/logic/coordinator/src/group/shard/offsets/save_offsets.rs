@@ -249,10 +249,6 @@ impl GroupShard {
                 SavedGroupsResponse(Err(ErrorCode::CoordinatorNotAvailable.into())),
             );
         }
-        if !cluster.links_successors() && topic.is_some_and(|id| self.pending_offsets.count_in(id) > 0) {
-            // The command would commit the offsets from before that transaction.
-            return GroupEffects::read(token, SavedGroupsResponse(Err(ErrorCode::UnstableOffsetCommit.into())));
-        }
         let groups = self
             .saved
             .groups
