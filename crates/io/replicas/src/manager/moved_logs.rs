@@ -13,14 +13,13 @@ use records::{Batch, Tail, batches};
 use rpc::proto::RecordsCopy;
 use storage::{Log, ReadRequest, SetAsideLog};
 use tokio::time::timeout;
-use types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicIdPartition};
+use types::{Backoff, BrokerId, LeaderEpoch, Offset, TopicId, TopicIdPartition};
 
 use super::ReplicaManager;
 use crate::healing::PeerCopies;
 
-/// The pause after a replica hasn't answered. It doubles up to `PAUSE_MAX`.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The pauses after a replica hasn't answered.
+const PAUSES: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 /// The result of a finished check.
 enum Verdict {
@@ -56,15 +55,15 @@ impl History {
 }
 
 pub(super) async fn run(replicas: Arc<ReplicaManager>) {
-    let (mut open, mut pause) = (BTreeMap::new(), PAUSE_MIN);
+    let (mut open, mut pauses) = (BTreeMap::new(), PAUSES);
     loop {
         open = replicas.check_moved_logs(&open).await;
         let news = replicas.has_set_aside.notified();
         if open.is_empty() {
             news.await;
-            pause = PAUSE_MIN;
-        } else if timeout(pause, news).await.is_err() {
-            pause = PAUSE_MAX.min(pause * 2);
+            pauses.reset();
+        } else {
+            let _ = timeout(pauses.next_pause(), news).await;
         }
     }
 }
