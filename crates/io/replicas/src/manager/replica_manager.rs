@@ -9,6 +9,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
 use config::BrokerDefaults;
+use metadata::levels::Level;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use parking_lot::Mutex;
 use storage::SeenMetadata;
@@ -252,7 +253,9 @@ impl ReplicaManager {
                 .iter()
                 .for_each(|partition| partition.on_producer_ids_moved(image.next_producer_id()));
         }
-        self.logs.enable_journals();
+        if image.level() >= Level::OLDEST {
+            self.logs.enable_journals();
+        }
         if self
             .applied
             .lock()

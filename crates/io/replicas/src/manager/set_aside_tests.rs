@@ -123,7 +123,13 @@ async fn a_topic_that_is_missing_in_a_snapshot_is_set_aside() {
     let lone = start(&["a"], &with_log(topic_id_of("a"))).await;
     let delta = ImageDelta::between(&image(&["a"]), &image(&[]));
     lone.replicas.apply(&Arc::new(image(&[])), &delta).await;
-    assert_record_is_aside(&lone);
+    // The empty log tells a rescue that the topic had two partitions.
+    assert!(
+        matches!(sizes_aside(&lone)[..], [bytes, 0] if bytes > 0),
+        "{:?}",
+        sizes_aside(&lone)
+    );
+    assert_eq!(lone.shared.findings.count(FindingKind::LogSetAside), 2);
 }
 
 #[tokio::test]

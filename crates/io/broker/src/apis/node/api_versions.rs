@@ -126,7 +126,7 @@ fn is_software_name(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use metadata::proto::{ClusterLevel, Config, ConfigResourceType};
+    use metadata::proto::{Config, ConfigResourceType};
 
     use super::*;
     use crate::apis::fixture::received;
@@ -147,35 +147,24 @@ mod tests {
                 response.finalized_features.is_empty(),
                 version < FIRST_VERSION_WITH_FEATURES
             );
-            let transactions = |name: &str| name == "transaction.version";
-            assert!(
-                !response
-                    .finalized_features
-                    .iter()
-                    .any(|feature| transactions(&feature.name))
-            );
             assert_eq!(received::<ApiVersionsRequest>(version, &response), response);
         }
     }
 
     #[test]
-    fn share_groups_and_streams_groups_are_features_from_level_3_and_their_apis_are_always_listed() {
-        let mut image = MetadataImage::new();
-        for (level, expected) in [(2, [None, None]), (3, [Some(2), Some(1)])] {
-            image.replay(&ClusterLevel { level }.into()).unwrap();
-            let response = response(&image, 4);
-            let finalized = ["share.version", "streams.version"].map(|name| {
-                let mut features = response.finalized_features.iter();
-                Some(
-                    features
-                        .find(|feature| feature.name.as_str() == name)?
-                        .max_version_level,
-                )
-            });
-            assert_eq!(finalized, expected);
-            let keys = response.api_keys.iter().map(|api| api.api_key);
-            assert!(keys.filter(|key| *key >= 76).eq((76..=81).chain(88..=93)));
-        }
+    fn share_groups_and_streams_groups_are_features_and_their_apis_are_listed() {
+        let response = response(&MetadataImage::new(), 4);
+        let finalized = ["share.version", "streams.version"].map(|name| {
+            let mut features = response.finalized_features.iter();
+            Some(
+                features
+                    .find(|feature| feature.name.as_str() == name)?
+                    .max_version_level,
+            )
+        });
+        assert_eq!(finalized, [Some(2), Some(1)]);
+        let keys = response.api_keys.iter().map(|api| api.api_key);
+        assert!(keys.filter(|key| *key >= 76).eq((76..=81).chain(88..=93)));
     }
 
     #[test]

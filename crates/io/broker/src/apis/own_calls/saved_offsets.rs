@@ -156,6 +156,14 @@ mod tests {
     /// The group `g` has committed 7 in topic `a`. The image has a new topic of that name, and no listener knows it.
     async fn replaced(hidden: Option<Resource<'_>>) -> LoneBroker {
         let lone = member().await;
+        // Otherwise the commits would count as resets, and have copies of their own.
+        let no_undo = proto::Config {
+            resource_type: proto::ConfigResourceType::Broker.into(),
+            key: metadata::undo::KEEP_MS.to_owned(),
+            value: Some("0".to_owned()),
+            ..Default::default()
+        };
+        lone.replay(no_undo.into()).await;
         commit(&lone, 7).await;
         if let Some(resource) = hidden {
             lone.add_acl(Permission::Deny, Operation::Describe, resource).await;

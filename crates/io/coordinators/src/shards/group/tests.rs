@@ -33,7 +33,7 @@ impl Shard {
         let kind = GroupKind {
             config: GroupConfig::default(),
             commit_timeout: Duration::from_secs(5),
-            file_undo_keep_ms: None,
+            file_undo_keep_ms: Some(0),
             metrics: metrics.clone(),
             share_deletions: tokio::sync::watch::Sender::default(),
         };

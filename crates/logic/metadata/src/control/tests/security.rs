@@ -150,7 +150,7 @@ fn each_user_gets_the_error_of_kafka() {
 
 #[test]
 fn only_a_new_cluster_gets_the_first_users() {
-    for (is_new, level, users) in [(true, 2, 1), (true, 1, 0), (false, 2, 0)] {
+    for (is_new, level, users) in [(true, 5, 1), (true, 6, 1), (false, 6, 0)] {
         let mut cluster = Cluster::new(1);
         if is_new {
             cluster.image = MetadataImage::new();

@@ -168,7 +168,11 @@ fn has_replicas(cluster: &Cluster, broker: i32) -> anyhow::Result<bool> {
 }
 
 fn with_acls() -> ClusterBuilder {
-    ClusterBuilder::new(1)
+    with_acls_on(ClusterBuilder::new(1))
+}
+
+pub(super) fn with_acls_on(builder: ClusterBuilder) -> ClusterBuilder {
+    builder
         .property(
             "authorizer.class.name",
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -211,10 +215,9 @@ pub(super) fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answer
         .prepare_only()
         .unwrap();
     let folder = cluster.nodes()[0].directory(".");
-    let archive = Path::new("../../../tests/upgrade").join(archive);
     let output = Command::new("tar")
         .arg("-xzf")
-        .arg(archive)
+        .arg(Path::new("../../../tests/upgrade").join(archive))
         .arg("-C")
         .arg(&folder)
         .output()
@@ -234,9 +237,26 @@ pub(super) fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answer
     {
         fs::write(incarnation, text.replace("boot.id=", "boot.id=0")).unwrap();
     }
-    let answers: Answers = serde_json::from_slice(&fs::read(folder.join("answers.json")).unwrap()).unwrap();
+    let mut answers: Answers = serde_json::from_slice(&fs::read(folder.join("answers.json")).unwrap()).unwrap();
     assert!(!answers.is_empty());
+    add_former_defaults(&mut answers, archive);
     (cluster, answers)
+}
+
+/// A cluster that is older than undo or the balancer gets its default as a stored setting.
+fn add_former_defaults(answers: &mut Answers, archive: &str) {
+    let settings: &[&str] = match archive.split_once('/').unwrap().0 {
+        "0.1" | "0.2" => &["klamm.balance=leaders", "klamm.undo.keep.ms=0"],
+        "0.3" => &["klamm.undo.keep.ms=0"],
+        _ => return,
+    };
+    let lines = answers.get_mut("kafka-configs --describe --broker-defaults").unwrap();
+    lines.extend(
+        settings
+            .iter()
+            .map(|it| format!("{it} sensitive=false synonyms={{DYNAMIC_DEFAULT_BROKER_CONFIG:{it}}}")),
+    );
+    lines.sort();
 }
 
 /// Starts the node, and waits until it leads its partitions and has loaded the groups and transactions.

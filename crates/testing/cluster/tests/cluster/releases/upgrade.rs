@@ -46,7 +46,7 @@ fn a_mistaken_start_of_the_last_release_after_a_power_cut_loses_nothing() {
 
 /// Node 1 has the data of release 0.2 and runs the last release, so the cluster is still at level 2. Node 2 is a broker.
 fn unfinished_upgrade() -> (Cluster, released_data::Answers) {
-    let builder = ClusterBuilder::new(2).voters(1).binary(&last_release());
+    let builder = released_data::with_acls_on(ClusterBuilder::new(2).voters(1)).binary(&last_release());
     released_data::unpack(builder, "0.2/clean.tar.gz")
 }
 
@@ -97,7 +97,7 @@ fn a_stopped_old_broker_delays_the_raise_only_until_the_controller_is_upgraded()
     waiting
         .wait_for_log("broker 1 is registered with release 0.2", SECONDS)
         .unwrap();
-    let (status, reasons) = waiting.http_get("/ready").unwrap();
+    let (status, reasons) = waiting.http_get("readyz").unwrap();
     assert!(
         status == 503 && reasons.contains("format level is too old"),
         "{reasons}"
