@@ -7,6 +7,8 @@
 //!   the first attempt was never reported as successful.
 //! - GUARD-4: calls that change the disk are tracked while they run, so that a hanging call can be detected. Removals
 //!   aren't tracked, because they can take a long time even on a healthy disk.
+//! - GUARD-5: a debug build asserts that the caller holds no partition's lock. A read from the page cache may, because it
+//!   never waits for the disk.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::ops::Range;
@@ -20,6 +22,7 @@ use crate::descriptors::lacks_descriptors;
 use crate::directory_health::DirectoryHealth;
 use crate::file_names::{CLEANED, LOG};
 use crate::file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
+use crate::no_disk_calls::NoDiskCalls;
 use crate::room::is_full;
 
 /// A file system that refuses calls in an offline directory, and reports disk faults and a full disk.
@@ -45,6 +48,11 @@ impl GuardedFileSystem {
 
 impl DirectoryHealth {
     fn check(&self) -> io::Result<()> {
+        NoDiskCalls::check();
+        self.check_online()
+    }
+
+    fn check_online(&self) -> io::Result<()> {
         if self.is_offline() {
             return Err(io::Error::other(format!(
                 "the data directory is offline: {}",
@@ -156,8 +164,9 @@ impl File for GuardedFile {
     }
 
     fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
-        self.health
-            .read("read in", None, || self.inner.read_cached_at(length, position))
+        self.health.check_online()?;
+        let read = self.inner.read_cached_at(length, position);
+        self.health.observe("read in", None, read, DirectoryHealth::fail)
     }
 
     fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
@@ -170,6 +179,7 @@ impl File for GuardedFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        NoDiskCalls::check();
         match &self.records {
             Some(records) => records.sync(),
             None => self.health.change("sync in", None, || self.inner.sync_data()),
@@ -196,6 +206,7 @@ impl File for GuardedFile {
     }
 
     fn changed(&self) -> Option<TimestampMs> {
+        NoDiskCalls::check();
         self.inner.changed()
     }
 
@@ -242,6 +253,7 @@ impl FileSystem for GuardedFileSystem {
     }
 
     fn make_private(&self, path: &Path) -> io::Result<()> {
+        NoDiskCalls::check();
         self.inner.make_private(path)
     }
 
@@ -280,6 +292,7 @@ impl FileSystem for GuardedFileSystem {
     }
 
     fn prefetch(&self, path: &Path, position: u64) {
+        NoDiskCalls::check();
         if !self.health.is_offline() {
             // On a stalled disk, this call hangs in place of the write that follows it (GUARD-4).
             let _pending = self.health.begin();
@@ -296,6 +309,7 @@ impl FileSystem for GuardedFileSystem {
     }
 
     fn volume_id(&self, path: &Path) -> Option<String> {
+        NoDiskCalls::check();
         self.inner.volume_id(path)
     }
 

@@ -5,8 +5,8 @@
 //!
 //! The crate is synchronous, and has neither tasks nor a clock. The *owner* of a [`Log`] is the code that uses it, such
 //! as the broker. The owner supplies the current time. It holds a lock per log, and runs slow work ([`PreparedRead`],
-//! [`FlushTask`], [`DeletionTask`]) outside that lock. All I/O goes through [`FileSystem`], so that tests can simulate
-//! a power cut.
+//! [`FlushTask`], [`DeletionTask`]) outside that lock. A [`LogWriter`] releases it for each call to the disk. All I/O goes
+//! through [`FileSystem`], so that tests can simulate a power cut.
 
 mod atomic_file;
 mod backlog;
@@ -25,6 +25,7 @@ mod log;
 mod log_config;
 mod log_error;
 mod log_files;
+mod no_disk_calls;
 mod offset_file;
 mod real_file_system;
 mod rewrite;
@@ -46,18 +47,18 @@ pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall, STALLE
 pub use file_system::{File, FileLock, FileRoom, FileStat, FileSystem, OpenMode};
 pub use home_volume::HomeVolume;
 pub use log::{
-    AgeCheck, BegunAppend, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry,
-    FileRead, FlushTask, Flushed, FlushesEnd, IndexCheck, Log, LogContent, LogCopy, OpenInput, PendingAppend,
-    PreparedRead, ReadOutcome, ReadRequest, RebuiltIndexes, Retired, SegmentInfo, TailBudget, TimeLookup,
-    TruncateOutcome,
+    AgeCheck, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry, FileRead,
+    FlushTask, Flushed, FlushesEnd, IndexCheck, Log, LogContent, LogCopy, OpenInput, PendingAppend, PreparedRead,
+    ReadOutcome, ReadRequest, RebuiltIndexes, Retired, SegmentInfo, TailBudget, TimeLookup, TruncateOutcome,
 };
-pub use log::{CleaningBacklog, HorizonWrite, LastPage, LogSummary, RetentionPoint, SummaryTask};
+pub use log::{CleaningBacklog, LastPage, LogSummary, RetentionPoint, SummaryTask};
+pub use log::{LogLock, LogWriter, Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair};
 pub use log::{
     MergedProducers, OpenMerge, PageTask, ProducersMerge, ProducersPage, RecallTask, StoreTask, StoredProducers,
 };
-pub use log::{Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair};
 pub use log_config::{CompactionConfig, LogConfig, Retention};
 pub use log_error::LogError;
+pub use no_disk_calls::NoDiskCalls;
 pub use real_file_system::RealFileSystem;
 pub use rewrite::{drop_small_file, rewrite};
 pub use room::{Reserve, is_full};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use types::Offset;
 
 use crate::atomic_file::ignore_not_found;
-use crate::file_names::{CLEANED, LOG, SEGMENT_FILES, segment_file};
+use crate::file_names::{ACTIVE_CHECKSUMS, CLEANED, LOG, SEGMENT_FILES, segment_file};
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext};
 use crate::suspect_segments::SuspectSegments;
@@ -87,6 +87,11 @@ impl LogFiles {
     /// Removes a file. A missing file isn't an error.
     pub(crate) fn remove(&self, path: &Path) -> Result<(), LogError> {
         ignore_not_found(self.file_system.remove_file(path)).during("remove", path)
+    }
+
+    /// Removes the evidence of an active segment that the log has lost or removed.
+    pub(crate) fn forget_active_evidence(&self) -> Result<(), LogError> {
+        self.remove(&self.directory.join(ACTIVE_CHECKSUMS))
     }
 
     /// Removes the files of a segment. The `.log` is removed first. If a crash then leaves the indexes behind, startup

@@ -405,8 +405,8 @@ fn a_kill_after_the_removal_of_a_replica_is_clean() {
 /// Moves the log from `/one` to `/two`, then appends a record there. `None` if the disk fails.
 fn move_over(logs: &LogManager, log: &mut Log, name: &TopicPartition, id: TopicIdPartition) -> Option<()> {
     let (file_system, path) = logs.future(1, name, id.topic_id).ok()?;
-    let mut copy = log.begin_copy(Arc::clone(&file_system), path).ok()?;
-    log.write_derived().ok()?;
+    let mut copy = log.writer().begin_copy(Arc::clone(&file_system), path).ok()?;
+    log.writer().write_derived().ok()?;
     copy.finish(&log.content()).ok()?;
     copy.leave().ok()?;
     let place = logs.adopt(1, copy.directory(), name, id.topic_id).ok()?;

@@ -56,7 +56,7 @@ fn with_a_log() -> MemoryFileSystem {
     let (name, id) = replica();
     let mut log = logs.create(1, &name, id, LogConfig::default(), NOW).unwrap();
     append(&mut log, 5);
-    let _ = log.advance_log_start(Offset(2), NOW).unwrap();
+    let _ = log.writer().advance_log_start(Offset(2), NOW).unwrap();
     let entry = |offset| CheckpointEntry {
         partition: name.clone(),
         offset,

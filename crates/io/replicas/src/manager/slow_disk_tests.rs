@@ -158,6 +158,22 @@ async fn a_stalled_removal_holds_up_only_its_own_names_and_keeps_their_checkpoin
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_replica_of_a_deleted_topic_is_retired_during_a_stall() {
+    let broker = Broker::start().await;
+    let replicas = &broker.lone.replicas;
+    let partition = replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+    let call = replicas.logs().health(0).begin();
+    broker.disk_answers.send_replace(false);
+    sleep(STALLED_AFTER + SECOND).await;
+    broker.apply(&[]).await;
+    assert!(partition.is_removed());
+    drop(call);
+    broker.disk_answers.send_replace(true);
+    sleep(3 * SECOND).await;
+    assert!(partition.is_removed() && !broker.disk.exists(Path::new("/data/a-0")).unwrap());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stop_at_the_beginning_of_a_stall_ends() {
     let broker = Broker::start().await;
     let replicas = &broker.lone.replicas;

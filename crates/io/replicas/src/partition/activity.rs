@@ -135,7 +135,11 @@ impl Partition {
     pub(super) fn note_activity(&self, state: &mut State) {
         let is_synced = state.settings.log.acknowledges_synced_end();
         state.promise.update(is_synced, state.log.log_end_offset());
-        let offsets = LogOffsets::of(&state.log, state.high_watermark(), state.promise);
+        let offsets = if state.is_truncating {
+            state.offsets
+        } else {
+            LogOffsets::of(&state.log, state.high_watermark(), state.promise)
+        };
         let before = std::mem::replace(&mut state.offsets, offsets);
         if before != offsets {
             for checkpoint in Checkpoint::ALL {

@@ -1,5 +1,5 @@
 //! Compaction of a partition's log. The partition's lock is held to plan a compaction pass and to install the new
-//! segments, but not while they are written (see `cleaning` in `storage`).
+//! segments in memory, but not while they are written or renamed (see `cleaning` in `storage`).
 
 use std::sync::atomic::Ordering;
 
@@ -60,7 +60,10 @@ impl Partition {
                 return Ok(());
             }
             let now = self.shared.clock.now();
-            state.log.roll(now).inspect_err(|error| self.report_fault(error))?;
+            state
+                .log_writer()
+                .roll(now)
+                .inspect_err(|error| self.report_fault(error))?;
         }
         self.flush().map(drop)
     }
@@ -138,14 +141,10 @@ impl Partition {
         self.settings.load().log.compaction.as_ref() == cleaning.rules()
     }
 
-    /// Sets the log's removal horizon, and writes it without the partition's lock. The caller holds the writer lock.
+    /// Sets the log's removal horizon durably. The caller holds the writer lock.
     pub(super) fn store_removal_horizon(&self, state: &mut StateGuard<'_>, horizon: Offset) -> Result<(), LogError> {
-        if let Some(write) = state.log.set_removal_horizon(horizon) {
-            let written = state.unlocked(|| write.run());
-            let written = written.inspect_err(|error| self.report_fault(error))?;
-            state.log.on_horizon_written(written);
-        }
-        Ok(())
+        let stored = state.log_writer().set_removal_horizon(horizon);
+        stored.inspect_err(|error| self.report_fault(error))
     }
 
     /// Replaces a group of segments with their compacted version. Returns false if the log was changed meanwhile, or if
@@ -172,7 +171,7 @@ impl Partition {
             return Ok(false);
         }
         let (installed, deletion) = state
-            .log
+            .log_writer()
             .install_cleaned(group)
             .inspect_err(|error| self.report_fault(error))?;
         self.shared.delete_later(deletion);

@@ -8,9 +8,10 @@ use metadata::proto::Finding;
 use partition::{CopyOffer, is_filler};
 use records::{Tail, batches};
 use rpc::proto::{ReadCopy, RecordsCopy};
-use storage::{Damage, Log, LogError, ReadOutcome, Remains, RepairedSegment, SegmentCheck, SegmentRepair};
+use storage::{Damage, Log, LogError, LogWriter, ReadOutcome, Remains, RepairedSegment, SegmentCheck, SegmentRepair};
 use types::{BrokerId, LeaderEpoch, Offset};
 
+use super::gauges::StateGuard;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 use crate::blocking::BlockingPool;
@@ -169,7 +170,7 @@ impl Partition {
             if !repaired.skipped_from(state.high_watermark()).is_empty() {
                 wakes.ended = state.waiters.take_all();
             }
-            state.log.install_repaired(&repaired, now)
+            state.log_writer().install_repaired(&repaired, now)
         });
         self.run(wakes);
         if !matches!(installed, Ok(Some(true))) {
@@ -190,8 +191,10 @@ impl Partition {
         }
         tracing::info!(partition = %self.name(), new_log_start_offset = %log_start,
             reason = "the damaged records can't be copied on their own", "copying the whole log from the leader");
+        // A new request would have told the leader that this log is whole.
+        let is_wanted = |state: &mut State| matches!(&state.role, Role::Follower(it) if it.leader_epoch == leader_epoch && it.follow.is_none());
         // `start_anew` has reported a failure of the disk.
-        Ok(self.start_anew(&mut state, log_start).is_ok())
+        Ok(self.start_anew(&mut state, log_start, is_wanted).is_ok())
     }
 
     /// Answers the replica on broker `asker`, which repairs itself.
@@ -244,12 +247,15 @@ impl Partition {
     /// Changes the log's files. Returns `None` if the replica was removed, because its paths may belong to a new topic.
     pub(super) fn with_log<T>(
         &self,
-        change: impl FnOnce(&mut Log) -> Result<T, LogError>,
+        change: impl FnOnce(&mut LogWriter<'_>) -> Result<T, LogError>,
     ) -> Result<Option<T>, LogError> {
-        self.with_state(|state| change(&mut state.log))
+        self.with_state(|state| change(&mut state.log_writer()))
     }
 
-    fn with_state<T>(&self, change: impl FnOnce(&mut State) -> Result<T, LogError>) -> Result<Option<T>, LogError> {
+    fn with_state<T>(
+        &self,
+        change: impl FnOnce(&mut StateGuard<'_>) -> Result<T, LogError>,
+    ) -> Result<Option<T>, LogError> {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
         (!state.retired).then(|| change(&mut state)).transpose()

@@ -51,9 +51,9 @@ impl Partition {
         self.make_room_for_producers(&mut state);
         state.check_follow(FollowId(answer.follow_id))?;
         state.log.adopt_producers(&answer.producers, self.shared.clock.now());
-        let adopted = state.log.on_producers_adopted(answer.next_id.map(ProducerId));
-        adopted.inspect_err(|error| self.report_fault(error))?;
         state.end_follow();
+        let adopted = state.log_writer().on_producers_adopted(answer.next_id.map(ProducerId));
+        adopted.inspect_err(|error| self.report_fault(error))?;
         Ok(Cut { repeats: false })
     }
 }

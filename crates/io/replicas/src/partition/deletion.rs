@@ -86,7 +86,6 @@ impl Partition {
         let _writer = self.writer_or_offline()?;
         let (wakes, before) = {
             let mut state = self.lock();
-            let state = &mut *state;
             let Role::Leader(leader) = &state.role else {
                 return Err(DeleteRecordsError::NotLeader);
             };
@@ -95,7 +94,7 @@ impl Partition {
                 None if state.is_mirrored() => return Err(DeleteRecordsError::Mirrored),
                 Some(_) | None => {}
             }
-            let high_watermark = leader.high_watermark();
+            let (leader_epoch, high_watermark) = (leader.leader_epoch(), leader.high_watermark());
             let before = if before == Offset(-1) { high_watermark } else { before };
             if before > high_watermark || before.0 < 0 {
                 return Err(DeleteRecordsError::OutOfRange(before));
@@ -103,17 +102,17 @@ impl Partition {
             let marked_start = state.tier.mark.as_ref().map_or(0, |mark| mark.start_offset);
             if state.is_tiered() && marked_start < before.0 && self.shared.image.load().bucket().is_some() {
                 // The mark's start rises first (TIER-3). Otherwise a first upload that ends now would leave a gap.
-                state.tier.wanted_start = Some((leader.leader_epoch(), before));
+                state.tier.wanted_start = Some((leader_epoch, before));
             } else if before > state.log.log_start_offset() {
                 let now = self.shared.clock.now();
                 let retired = state
-                    .log
+                    .log_writer()
                     .advance_log_start(before, now)
                     .inspect_err(|error| self.report_fault(error))?;
                 self.shared.delete_later(retired.deletion);
             }
-            self.checkpoint_log_start(state);
-            self.share_log_start(state);
+            self.checkpoint_log_start(&state);
+            self.share_log_start(&state);
             let wakes = Wakes {
                 marks: state.followers(),
                 ..Wakes::default()
@@ -265,8 +264,7 @@ impl Partition {
     /// Deletes some of the segments that a large deletion has left below the log start offset (RET-3 of `storage`). Returns
     /// whether it has deleted any. Blocks on the disk.
     pub(crate) fn continue_deletion(&self) -> bool {
-        // On a stalled disk, the deletion would hold the partition's lock.
-        if self.health.load().is_stalled() || !self.lock().log.has_segments_below_start() {
+        if !self.lock().log.has_segments_below_start() {
             return false;
         }
         let Some(_writer) = self.writer() else { return false };
@@ -274,7 +272,7 @@ impl Partition {
         if state.retired {
             return false;
         }
-        let retired = state.log.delete_below_start(self.shared.clock.now());
+        let retired = state.log_writer().delete_below_start(self.shared.clock.now());
         let retired = retired
             .inspect_err(|error| self.report_fault(error))
             .unwrap_or_default();
@@ -283,7 +281,7 @@ impl Partition {
     }
 
     /// Deletes the segments that exceeded `retention.ms` or `retention.bytes` at the latest confirmed moment (DEL-1).
-    /// Their files are removed later, outside the lock. Blocks on the disk.
+    /// Their files are removed later. Blocks on the disk.
     ///
     /// # Errors
     /// A disk error.
@@ -299,7 +297,6 @@ impl Partition {
         let _writer = self.writer_or_offline()?;
         let wakes = {
             let mut state = self.lock();
-            let state = &mut *state;
             if state.retired {
                 // The replica was deleted or reassigned. Its file paths may now belong to a new topic of the same name.
                 return Ok(());
@@ -310,21 +307,23 @@ impl Partition {
             let (before, now) = (state.log.log_start_offset(), self.shared.clock.now());
             // MIR-9: a mirrored log only frees the space of the records that its source has deleted.
             // TIER-3: so does a tiered log, after its leader has raised the mark's start.
-            let deleted = state
-                .log
-                .advance_log_start(state.log_start().min(state.high_watermark()), now);
+            let start = state.log_start().min(state.high_watermark());
+            let deleted = state.log_writer().advance_log_start(start, now);
             self.shared
                 .delete_later(deleted.inspect_err(|error| self.report_fault(error))?.deletion);
+            if state.retired {
+                return Ok(());
+            }
             let retired = if state.is_mirrored() || state.is_tiered() {
-                state.log.delete_below_start(now)
+                state.log_writer().delete_below_start(now)
             } else {
-                state.log.delete_retired_at(point, now)
+                state.log_writer().delete_retired_at(point, now)
             };
             let retired = retired.inspect_err(|error| self.report_fault(error))?;
             let moved = state.log.log_start_offset() > before;
             let marks = if moved { state.followers() } else { Vec::new() };
-            self.checkpoint_log_start(state);
-            self.share_log_start(state);
+            self.checkpoint_log_start(&state);
+            self.share_log_start(&state);
             self.shared.delete_later(retired.deletion);
             Wakes {
                 marks,

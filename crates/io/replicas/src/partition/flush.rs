@@ -167,7 +167,7 @@ impl Partition {
     pub fn close(&self) -> Result<(), storage::LogError> {
         let _writer = self.writer_or_offline()?;
         self.retire();
-        self.lock().log.close_clean().map(|_| ())
+        self.lock().log_writer().close_clean().map(|_| ())
     }
 }
 

@@ -18,6 +18,7 @@ use types::{FollowId, LeaderEpoch, Offset, TimestampMs};
 
 use super::ack_queue::AckQueue;
 use super::flush::SyncDue;
+use super::gauges::StateGuard;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 use super::writer::{NotWritten, Written};
@@ -196,10 +197,11 @@ impl Partition {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
         state.check_follow(FollowId(answer.follow_id))?;
-        let noted = state.log.note_lost_below(Offset(answer.lost_below));
+        let noted = state.log_writer().note_lost_below(Offset(answer.lost_below));
         // A leader of release 0.5 accepts a follower that lacks producer states, and has no more to send.
-        let noted = noted.and_then(|()| state.log.on_producers_adopted(None));
+        let noted = noted.and_then(|()| state.log_writer().on_producers_adopted(None));
         noted.inspect_err(|error| self.report_fault(error))?;
+        state.check_follow(FollowId(answer.follow_id))?;
         let log_end = state.log.log_end_offset();
         let horizon = inherited_horizon(state.log.removal_horizon(), log_end, Offset(answer.removal_horizon));
         self.store_removal_horizon(&mut state, horizon)?;
@@ -268,6 +270,43 @@ impl Partition {
     }
 }
 
+impl StateGuard<'_> {
+    /// Applies the leader's high watermark and log start offset to this replica, after the batches were written.
+    fn finish_push(&mut self, push: &Push, now: TimestampMs) -> Result<Taken, PushError> {
+        let state = &mut **self;
+        let log_end = state.log.log_end_offset();
+        let leader_log_end = Offset(push.leader_log_end);
+        state
+            .progress
+            .on_leader_message(!push.records.is_empty(), log_end, leader_log_end);
+        let Role::Follower(follower) = &mut state.role else {
+            return Err(PushError::NotFollower);
+        };
+        let has_committed = follower.on_high_watermark(Offset(push.high_watermark), log_end);
+        if has_committed {
+            state.log.on_high_watermark(follower.high_watermark);
+        }
+        let mut deletion = None;
+        let log_start = Offset(push.log_start_offset);
+        let log_start_moved = log_start > self.log.log_start_offset() && log_start <= log_end;
+        if log_start_moved {
+            deletion = self.log_writer().advance_log_start(log_start, now)?.deletion;
+        }
+        let mut wakes = Wakes::default();
+        if has_committed {
+            wakes.readers = std::mem::take(&mut self.readers);
+        }
+        let flush = if push.records.is_empty() { None } else { self.sync_due() };
+        Ok(Taken {
+            outcome: self.outcome(),
+            wakes,
+            flush,
+            deletion,
+            log_start_moved,
+        })
+    }
+}
+
 impl State {
     /// Checks that this replica is a follower, and that `follow_id` is its current replication session.
     pub(super) fn check_follow(&self, follow_id: FollowId) -> Result<(), PushError> {
@@ -296,36 +335,6 @@ impl State {
             log_end: self.log.log_end_offset(),
             log_start: self.durable_log_start(),
         }
-    }
-
-    /// Applies the leader's log start offset and high watermark to this replica, after the batches were written.
-    fn finish_push(&mut self, push: &Push, now: TimestampMs) -> Result<Taken, PushError> {
-        let log_end = self.log.log_end_offset();
-        let mut deletion = None;
-        let log_start = Offset(push.log_start_offset);
-        let log_start_moved = log_start > self.log.log_start_offset() && log_start <= log_end;
-        if log_start_moved {
-            deletion = self.log.advance_log_start(log_start, now)?.deletion;
-        }
-        let leader_log_end = Offset(push.leader_log_end);
-        self.progress
-            .on_leader_message(!push.records.is_empty(), log_end, leader_log_end);
-        let Role::Follower(follower) = &mut self.role else {
-            return Err(PushError::NotFollower);
-        };
-        let mut wakes = Wakes::default();
-        if follower.on_high_watermark(Offset(push.high_watermark), log_end) {
-            self.log.on_high_watermark(follower.high_watermark);
-            wakes.readers = std::mem::take(&mut self.readers);
-        }
-        let flush = if push.records.is_empty() { None } else { self.sync_due() };
-        Ok(Taken {
-            outcome: self.outcome(),
-            wakes,
-            flush,
-            deletion,
-            log_start_moved,
-        })
     }
 
     /// Checks CRC and epoch of every batch, before any of them is written.

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64};
 use std::time::Duration;
 
 use parking_lot::MutexGuard;
+use storage::{Log, LogLock, LogWriter, NoDiskCalls};
 use types::{Offset, TimestampMs};
 
 use super::partition::{Partition, Role, State};
@@ -153,6 +154,8 @@ pub(super) struct StateGuard<'a> {
     state: MutexGuard<'a, State>,
     partition: &'a Partition,
     changed: bool,
+    /// `None` while the lock is released.
+    no_disk_calls: Option<NoDiskCalls>,
 }
 
 impl<'a> StateGuard<'a> {
@@ -161,13 +164,23 @@ impl<'a> StateGuard<'a> {
             state,
             partition,
             changed: false,
+            no_disk_calls: Some(NoDiskCalls::begin()),
         }
     }
 
-    /// Releases the lock while `work` runs.
+    /// Releases the lock while `work` runs, which may block on the disk.
     pub(super) fn unlocked<T>(&mut self, work: impl FnOnce() -> T) -> T {
         self.publish();
-        MutexGuard::unlocked(&mut self.state, work)
+        self.no_disk_calls = None;
+        let result = MutexGuard::unlocked(&mut self.state, work);
+        self.no_disk_calls = Some(NoDiskCalls::begin());
+        result
+    }
+
+    /// Changes the log's files. The caller holds the writer lock. Each call releases this lock while it waits for the
+    /// disk, so the replica may have another role afterwards, or be retired (WRITER-1).
+    pub(super) fn log_writer(&mut self) -> LogWriter<'_> {
+        LogWriter::new(self)
     }
 
     fn publish(&mut self) {
@@ -177,6 +190,20 @@ impl<'a> StateGuard<'a> {
             self.partition.gauges.store(&self.state);
             self.partition.note_activity(&mut self.state);
         }
+    }
+}
+
+impl LogLock for StateGuard<'_> {
+    fn log(&self) -> &Log {
+        &self.log
+    }
+
+    fn log_mut(&mut self) -> &mut Log {
+        &mut self.log
+    }
+
+    fn run_unlocked(&mut self, work: &mut dyn FnMut()) {
+        self.unlocked(work);
     }
 }
 

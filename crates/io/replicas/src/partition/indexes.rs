@@ -23,7 +23,7 @@ impl Partition {
         if state.retired {
             return Ok(());
         }
-        state.log.install_indexes(&mut rebuilt)
+        state.log_writer().install_indexes(&mut rebuilt)
     }
 
     /// Checks the segments in which a read or the startup has met a missing or wrong index. Blocks on the disk.

@@ -4,9 +4,11 @@
 //! writes and acknowledgements.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use partition::{IsolationLevel, ReadRefusal};
 use storage::TimeLookup;
+use tokio::time::sleep;
 use types::{LeaderEpoch, Offset, TimestampMs};
 
 use super::partition::{Partition, State};
@@ -17,6 +19,8 @@ use crate::blocking::BlockingPool;
 /// Maximum attempts of a look-up by timestamp. A look-up restarts if compaction or a truncation changed the log
 /// meanwhile. These changes are usually minutes apart, so a few attempts are enough.
 const LOOKUPS_MAX: usize = 5;
+/// How often a look-up that has to restart checks whether the change of the log has ended.
+const CHANGE_PAUSE: Duration = Duration::from_millis(10);
 
 /// The offset that ListOffsets asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,7 +61,10 @@ impl Partition {
         leader_epoch: Option<LeaderEpoch>,
         pool: &BlockingPool,
     ) -> Result<ListedOffset, ReadError> {
-        for _ in 0..LOOKUPS_MAX {
+        for attempt in 0..LOOKUPS_MAX {
+            while attempt > 0 && self.lock().log.is_changing() && !self.is_lost() {
+                sleep(CHANGE_PAUSE).await;
+            }
             let lookup = match self.begin_listing(target, isolation, leader_epoch)? {
                 Step::Answer(answer) => return Ok(answer),
                 Step::Lookup(lookup) => lookup,

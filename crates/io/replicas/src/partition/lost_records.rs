@@ -104,10 +104,10 @@ impl Partition {
         if state.retired {
             return Err(LogError::Poisoned { path });
         }
-        state.log.write_derived()?;
+        state.log_writer().write_derived()?;
         let (content, first) = state.log.content().starting_with(from);
         Ok(EndCopy {
-            copy: state.log.begin_copy(file_system, path)?,
+            copy: state.log_writer().begin_copy(file_system, path)?,
             content,
             offsets: CheckpointedOffsets {
                 recovery_point: state.log.log_end_offset(),

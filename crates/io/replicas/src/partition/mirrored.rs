@@ -14,6 +14,7 @@ use types::{EpochEnd, LeaderEpoch, Offset};
 
 use super::leader_side::FollowSlot;
 use super::partition::{Partition, Role, State};
+use super::wakes::Wakes;
 use super::writer::Written;
 use super::{AppendError, DeleteRecordsError};
 use crate::blocking::BlockingPool;
@@ -183,7 +184,7 @@ impl Partition {
             return;
         }
         let offset = offset.min(state.high_watermark());
-        match state.log.advance_log_start(offset, self.shared.clock.now()) {
+        match state.log_writer().advance_log_start(offset, self.shared.clock.now()) {
             Ok(retired) => self.shared.delete_later(retired.deletion),
             Err(error) => self.report_fault(&error),
         }
@@ -203,28 +204,36 @@ impl Partition {
         if !state.tier_allows(epoch, cut) {
             return Err(AppendError::NotLeader);
         }
-        let truncated = match cut {
-            MirrorCut::Restart(offset) => state.log.truncate_fully_and_start_at(offset, now),
-            // No record stays. The producers' states and the log start offset go too, because they aren't the source's.
-            MirrorCut::Truncate(offset) if offset <= state.log_start() => {
-                state.log.truncate_fully_and_start_at(Offset::ZERO, now)
+        let mut wakes = Wakes::default();
+        let resign = |state: &mut State, end: Offset| {
+            if state.check_mirrored(epoch, log_end).is_err() || !state.tier_allows(epoch, cut) {
+                return false;
             }
-            MirrorCut::Truncate(offset) => state.log.truncate_to(offset, now),
+            let high_watermark = match cut {
+                MirrorCut::Restart(_) => end,
+                MirrorCut::Truncate(_) => state.high_watermark().max(state.log.log_start_offset()),
+            };
+            wakes = state.leave_role();
+            state.role = Role::Follower(FollowerState::new(epoch, None, high_watermark));
+            state.resigned_in = Some(epoch);
+            state
+                .log
+                .may_have_forgotten_producers_below(self.shared.image.load().next_producer_id());
+            true
         };
-        let truncated = truncated
-            .inspect_err(|error| self.report_fault(error))
-            .map_err(AppendError::Log)?;
-        let high_watermark = state.high_watermark().max(state.log.log_start_offset());
-        let wakes = state.leave_role();
-        state.role = Role::Follower(FollowerState::new(epoch, None, high_watermark));
-        state.resigned_in = Some(epoch);
-        state
-            .log
-            .may_have_forgotten_producers_below(self.shared.image.load().next_producer_id());
-        self.after_cut(&mut state, truncated);
+        let log_start = state.log_start();
+        let truncated = self.truncate_log(&mut state, resign, |log| match cut {
+            MirrorCut::Restart(offset) => log.truncate_fully_and_start_at(offset, now),
+            // No record stays. The producers' states and the log start offset go too, because they aren't the source's.
+            MirrorCut::Truncate(offset) if offset <= log_start => log.truncate_fully_and_start_at(Offset::ZERO, now),
+            MirrorCut::Truncate(offset) => log.truncate_to(offset, now),
+        });
         drop(state);
         self.run(wakes);
-        Ok(())
+        truncated
+            .map_err(AppendError::Log)?
+            .map(drop)
+            .ok_or(AppendError::NotLeader)
     }
 
     /// The status for a cutover. `None` on a follower.

@@ -115,6 +115,7 @@ pub struct Partition {
     state: Mutex<State>,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct State {
     pub(super) role: Role,
     pub(super) log: Box<Log>,
@@ -152,6 +153,8 @@ pub(super) struct State {
     /// The log start offset in the checkpoint file.
     pub(super) checkpointed_log_start: Offset,
     pub(super) lowerings: Lowerings,
+    /// Whether the log is truncated in memory, but not yet on the disk. `offsets` stays as it was until then.
+    pub(super) is_truncating: bool,
     /// On a follower: whether replication advances.
     pub(super) progress: FollowProgress,
     /// On a follower: whether a task is setting records aside that the leader lacks (KEPT-1).
@@ -244,6 +247,7 @@ impl Partition {
             retention: RetentionPoints::default(),
             checkpointed_log_start: log.log_start_offset(),
             lowerings: Lowerings::default(),
+            is_truncating: false,
             progress: FollowProgress::default(),
             is_keeping: false,
             unclean_epoch: LeaderEpoch::NONE,

@@ -58,7 +58,9 @@ fn replicate(partition: &Partition, producers: std::ops::Range<i64>, age_ms: i64
         let mut bytes = batch(producer, 0).into_mut();
         records::stamp(&mut bytes, state.log.log_end_offset(), leader.leader_epoch()).unwrap();
         let then = partition.shared.clock.now().plus_ms(-age_ms);
-        state.log.append(&[bytes.freeze()], then).unwrap();
+        partition
+            .write_batches(&[bytes.freeze()], then, state, |_| true)
+            .unwrap();
     }
     partition.lock().role = leader;
 }

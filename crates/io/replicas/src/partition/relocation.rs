@@ -80,7 +80,7 @@ impl Partition {
     /// # Errors
     /// A disk error.
     pub(crate) fn begin_copy(&self, file_system: Arc<dyn FileSystem>, path: PathBuf) -> Result<LogCopy, LogError> {
-        self.lock().log.begin_copy(file_system, path)
+        self.lock().log_writer().begin_copy(file_system, path)
     }
 
     /// Copies the rest of the log, and switches the partition to the copy. Blocks on both disks, and writes to the
@@ -102,7 +102,7 @@ impl Partition {
             if state.retired || !adoption.is_wanted() {
                 return Err(RelocationError::NotWanted);
             }
-            match state.log.write_derived() {
+            match state.log_writer().write_derived() {
                 // A full disk doesn't stop the move, because the next startup rebuilds the indexes and the producer
                 // snapshot.
                 Err(error) if error.is_full() => {}

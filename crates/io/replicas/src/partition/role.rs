@@ -10,6 +10,7 @@ use types::{BrokerId, LeaderEpoch, Offset};
 use metadata::{LeaderRecovery, Mirroring, PartitionRegistration};
 
 use super::PartitionSettings;
+use super::gauges::StateGuard;
 use super::partition::{Partition, Role, State};
 use super::progress::FollowProgress;
 use super::wakes::Wakes;
@@ -267,11 +268,12 @@ impl State {
     pub(super) fn acknowledgeable_end(&self) -> Offset {
         let waits_for_sync = self.settings.log.acknowledges_synced_end() || self.promise.is_binding();
         let waits_for_sync = waits_for_sync && !bugs::is_planted(bugs::Bug::AckBeforeWrite);
-        if waits_for_sync {
+        let end = if waits_for_sync {
             self.log.durable_end()
         } else {
             self.log.log_end_offset()
-        }
+        };
+        self.log.unindexed_from().map_or(end, |from| from.min(end))
     }
 
     fn current_role(&self, local: BrokerId, registration: &PartitionRegistration) -> RoleChange {
@@ -284,38 +286,6 @@ impl State {
             },
             (Role::Follower(_), _) => RoleChange::Leaderless,
         }
-    }
-
-    fn follow(&mut self, registration: &PartitionRegistration) -> (Wakes, RoleChange) {
-        let unchanged = matches!(&self.role, Role::Follower(follower)
-            if follower.leader_epoch == registration.leader_epoch && follower.leader == registration.leader);
-        let mut wakes = Wakes::default();
-        if unchanged {
-            // This follower may have left the ISR. Wake its waiting fetches, because their consumers must then fetch
-            // from the leader.
-            wakes.readers = std::mem::take(&mut self.readers);
-        } else {
-            let high_watermark = self.high_watermark();
-            wakes = self.leave_role();
-            self.log.forget_epochs_without_records();
-            if bugs::is_planted(bugs::Bug::TruncateByHighWatermark) {
-                let _ = self.log.truncate_to(high_watermark, types::TimestampMs(0));
-            }
-            self.role = Role::Follower(FollowerState::new(
-                registration.leader_epoch,
-                registration.leader,
-                high_watermark,
-            ));
-        }
-        let change = match registration.leader {
-            Some(leader) => RoleChange::Follows {
-                leader,
-                leader_epoch: registration.leader_epoch,
-                unchanged,
-            },
-            None => RoleChange::Leaderless,
-        };
-        (wakes, change)
     }
 
     fn retire(&mut self) -> Wakes {
@@ -339,5 +309,39 @@ impl State {
             readers: std::mem::take(&mut self.readers),
             ..Wakes::default()
         }
+    }
+}
+
+impl StateGuard<'_> {
+    fn follow(&mut self, registration: &PartitionRegistration) -> (Wakes, RoleChange) {
+        let unchanged = matches!(&self.role, Role::Follower(follower)
+            if follower.leader_epoch == registration.leader_epoch && follower.leader == registration.leader);
+        let mut wakes = Wakes::default();
+        if unchanged {
+            // This follower may have left the ISR. Wake its waiting fetches, because their consumers must then fetch
+            // from the leader.
+            wakes.readers = std::mem::take(&mut self.readers);
+        } else {
+            let high_watermark = self.high_watermark();
+            wakes = self.leave_role();
+            self.log.forget_epochs_without_records();
+            self.role = Role::Follower(FollowerState::new(
+                registration.leader_epoch,
+                registration.leader,
+                high_watermark,
+            ));
+            if bugs::is_planted(bugs::Bug::TruncateByHighWatermark) {
+                let _ = self.log_writer().truncate_to(high_watermark, types::TimestampMs(0));
+            }
+        }
+        let change = match registration.leader {
+            Some(leader) => RoleChange::Follows {
+                leader,
+                leader_epoch: registration.leader_epoch,
+                unchanged,
+            },
+            None => RoleChange::Leaderless,
+        };
+        (wakes, change)
     }
 }

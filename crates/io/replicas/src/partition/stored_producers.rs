@@ -103,7 +103,7 @@ impl Partition {
             if state.retired {
                 return Ok(false);
             }
-            state.log.expire_stored_producers(expired_until)?;
+            state.log_writer().expire_stored_producers(expired_until)?;
             let Some(plan) = state.log.plan_producers_merge() else {
                 return Ok(false);
             };
@@ -127,7 +127,7 @@ impl Partition {
         let stored = state.unlocked(|| self.on_disk(|| task.run())).and_then(|stored| {
             state.log.on_producers_stored(stored);
             // Without a new snapshot, the replay after a crash would bring all these producers back.
-            self.on_disk(|| state.log.write_producer_snapshot())
+            self.on_disk(|| state.log_writer().write_producer_snapshot())
         });
         stored.inspect_err(|error| self.report_fault(error)).is_ok()
     }
@@ -138,9 +138,10 @@ impl Partition {
             return Ok(());
         }
         tracing::warn!(%error, "replaying the producer states, because a file of them is damaged");
+        let replayed = self.on_disk(|| state.log_writer().replay_all_producers(self.shared.clock.now()));
         // A follower's next request asks for the states of deleted batches (PID-9).
         state.end_follow();
-        self.on_disk(|| state.log.replay_all_producers(self.shared.clock.now()))
+        replayed
     }
 
     /// Runs work that may block, but not in place of the runtime's tasks (WRITER-3, WRITER-4).

@@ -64,9 +64,9 @@ impl Partition {
     pub fn restart_for_recovery(&self, epoch: LeaderEpoch, offset: Offset, producers: &[u8]) -> Result<(), PushError> {
         let _writer = self.writer_or_offline()?;
         let mut state = self.recovering(epoch)?;
-        self.start_anew(&mut state, offset)?;
+        self.start_anew(&mut state, offset, |state| state.awaits(epoch))?;
         state.log.adopt_producers(producers, self.shared.clock.now());
-        let adopted = state.log.on_producers_adopted(None);
+        let adopted = state.log_writer().on_producers_adopted(None);
         Ok(adopted.inspect_err(|error| self.report_fault(error))?)
     }
 
@@ -121,7 +121,7 @@ impl Partition {
         let mut state = self.recovering(epoch)?;
         let horizon = horizon.min(state.log.log_end_offset());
         self.store_removal_horizon(&mut state, horizon)?;
-        let retired = state.log.advance_log_start(offset, self.shared.clock.now());
+        let retired = state.log_writer().advance_log_start(offset, self.shared.clock.now());
         self.shared
             .delete_later(retired.inspect_err(|error| self.report_fault(error))?.deletion);
         Ok(())

@@ -35,7 +35,7 @@ impl Partition {
             .next_back()
             .is_some_and(|active| active.size_bytes > 0);
         if !state.retired && state.tiers_uploads() && has_open_records && expired == local.end {
-            let rolled = state.log.roll(self.shared.clock.now());
+            let rolled = state.log_writer().roll(self.shared.clock.now());
             rolled.inspect_err(|error| self.report_fault(error))?;
         }
         let Some(mark) = state.remote() else { return Ok(None) };
@@ -60,7 +60,7 @@ impl Partition {
         let mark = state.remote().filter(|_| !state.retired);
         let end = mark.and_then(|mark| droppable_end(mark, end.min(state.drop_limit(mark)), state.segment_ends()));
         if let Some(end) = end {
-            let retired = state.log.advance_log_start(end, self.shared.clock.now());
+            let retired = state.log_writer().advance_log_start(end, self.shared.clock.now());
             self.shared
                 .delete_later(retired.inspect_err(|error| self.report_fault(error))?.deletion);
             self.checkpoint_log_start(&state);

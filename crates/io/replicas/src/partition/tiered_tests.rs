@@ -11,7 +11,9 @@ async fn a_leader_with_a_gap_tells_a_restarting_follower_to_keep_its_records() {
     for (tiered_end, gap_end, keeps) in [(9, 0, false), (5, 0, true), (9, 8, true)] {
         let lone = LoneReplicas::with_topics(&["a"]).await;
         let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
-        partition.start_anew(&mut partition.lock(), Offset(9)).unwrap();
+        partition
+            .start_anew(&mut partition.lock(), Offset(9), |_| true)
+            .unwrap();
         partition.apply_registration(&PartitionRegistration {
             leader: Some(BrokerId(1)),
             leader_epoch: LeaderEpoch(1),

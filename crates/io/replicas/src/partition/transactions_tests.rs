@@ -142,7 +142,7 @@ async fn no_marker_counts_as_lost_while_damage_may_hide_it() {
     let marker_end = usize::try_from(leader.partition.status().size_bytes).unwrap();
     assert_eq!((leader.send(0, 1), leader.send(0, 2)), (Ok(2), Ok(3)));
     assert_eq!(leader.partition.may_replace_markers(), Ok(()));
-    leader.partition.lock().log.flush_now().unwrap();
+    leader.partition.flush().unwrap();
     let directory = leader.partition.lock().log.directory().to_owned();
     let path = directory.join("00000000000000000000.log");
     let mut bytes = std::fs::read(&path).unwrap();

@@ -1,8 +1,8 @@
 //! The writer lock of a partition's log, and the write of an append's bytes.
 //!
 //! WRITER-1: every change of the log's files happens under the writer lock, which is taken before the partition's lock.
-//! An append writes its bytes under the writer lock alone. So a hanging disk blocks the partition's other writers, but
-//! not reads, acknowledgements, metadata updates or heartbeats.
+//! The calls to the disk run under the writer lock alone (`LogWriter` of `storage`). So a hanging disk blocks the
+//! partition's other writers, but not reads, acknowledgements, metadata updates or heartbeats.
 //!
 //! WRITER-2: a wait for the writer lock ends when the log directory goes offline, or when the broker drops the replica
 //! after a disk failure.
@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
-use storage::{BegunAppend, LogError};
+use storage::LogError;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::time::{sleep, timeout};
 use types::TimestampMs;
@@ -57,18 +57,24 @@ pub(super) enum NotWritten {
 pub(super) enum Written<T> {
     /// The batches are in the log.
     Done(T),
-    /// The replica's role (leader or follower) ended during the write, so the append was abandoned.
+    /// The replica's role (leader or follower) ended during the write, so the append was abandoned. Its
+    /// first batches may be in the log, if it has a gap or needs several segments.
     Deposed,
 }
 
 /// Runs work that may block, after moving this thread's other async tasks to another thread.
 pub(crate) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
-    let threads = Handle::try_current().is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread);
-    if threads {
+    if threaded_runtime().is_some() {
         tokio::task::block_in_place(work)
     } else {
         work()
     }
+}
+
+fn threaded_runtime() -> Option<Handle> {
+    Handle::try_current()
+        .ok()
+        .filter(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread)
 }
 
 impl Partition {
@@ -139,7 +145,7 @@ impl Partition {
             .is_some_and(|it| it.leader == Some(self.shared.local))
     }
 
-    fn is_lost(&self) -> bool {
+    pub(super) fn is_lost(&self) -> bool {
         self.health.load().is_offline() || self.given_up.load(Ordering::Acquire)
     }
 
@@ -193,7 +199,7 @@ impl Partition {
         batches: &[Bytes],
         now: TimestampMs,
         state: StateGuard<'a>,
-        has_role: impl FnOnce(&State) -> bool,
+        has_role: impl Fn(&State) -> bool,
     ) -> Result<Written<StateGuard<'a>>, NotWritten> {
         let (gate, health) = (self.gate(), self.health.load());
         let write = || {
@@ -212,10 +218,10 @@ impl Partition {
 
     fn write_blocking<'a>(
         &self,
-        batches: &[Bytes],
+        mut batches: &[Bytes],
         now: TimestampMs,
         mut state: StateGuard<'a>,
-        has_role: impl FnOnce(&State) -> bool,
+        has_role: impl Fn(&State) -> bool,
     ) -> Result<Written<StateGuard<'a>>, NotWritten> {
         // A full directory accepts no records, so that its remaining space is left for checkpoint files.
         if state.health.is_full() {
@@ -226,18 +232,29 @@ impl Partition {
             self.shared.checkpoint_soon(self.directory());
             return Err(NotWritten::AwaitsCheckpoint);
         }
-        let pending = match state.log.begin_append(batches, now) {
-            Ok(BegunAppend::Done) => return Ok(Written::Done(state)),
-            Ok(BegunAppend::Pending(pending)) => pending,
-            Err(error) => return Err(self.not_written(error)),
-        };
-        let written = state.unlocked(|| pending.write());
-        if !has_role(&state) {
-            let abandoned = state.log.abandon_append(pending);
-            return abandoned.map(|()| Written::Deposed).map_err(NotWritten::Failed);
+        while let Some(pending) = (state.log_writer().begin_append(batches, now)).map_err(|it| self.not_written(it))? {
+            batches = batches.get(pending.batch_count()..).unwrap_or_default();
+            let written = state.unlocked(|| pending.write());
+            if !has_role(&state) {
+                let abandoned = state.log_writer().abandon_append(pending);
+                return abandoned.map(|()| Written::Deposed).map_err(NotWritten::Failed);
+            }
+            let finished = state.log_writer().finish_append(pending, written);
+            finished.map_err(|error| self.not_written(error))?;
+            if batches.is_empty() && state.log.unindexed_from().is_none() {
+                break;
+            }
+            // Others see these batches before the caller does, so a leader must know of them.
+            let grown = state.on_log_grown().unwrap_or_default();
+            state.unlocked(|| self.run(grown));
+            state.log_writer().index_gaps().map_err(NotWritten::Failed)?;
+            self.request_flush(state.sync_due());
+            let acknowledged = state.on_synced();
+            state.unlocked(|| self.run(acknowledged));
+            if !has_role(&state) {
+                return Ok(Written::Deposed);
+            }
         }
-        let finished = state.log.finish_append(pending, written);
-        finished.map_err(|error| self.not_written(error))?;
         Ok(Written::Done(state))
     }
 

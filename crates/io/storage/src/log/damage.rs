@@ -13,8 +13,8 @@ use types::{Offset, TimestampMs};
 use crate::atomic_file::{read_text_leniently, write_file_atomically};
 use crate::file_names::{DAMAGED_BYTES, DAMAGED_SEGMENTS, GAPS, LOG};
 use crate::file_system::OpenMode;
-use crate::log::Log;
 use crate::log::partition_log::ContentVersion;
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 use crate::segment::batch_rules::{BatchRules, Ending};
@@ -77,18 +77,6 @@ impl KnownDamage {
     /// Whether the segment is suspect or damaged.
     pub(super) fn concerns(&self, segment: Offset) -> bool {
         self.suspects.contains(&segment) || self.found.contains_key(&segment)
-    }
-
-    /// Adds the suspect and the damaged segments to `klamm.damaged`. A full disk is ignored.
-    fn write(&mut self, files: &LogFiles) -> Result<(), LogError> {
-        let segments: BTreeSet<Offset> = self.found.keys().chain(&self.suspects).copied().collect();
-        if self.noted.as_ref() == Some(&segments) {
-            return Ok(());
-        }
-        let path = files.directory().join(DAMAGED_SEGMENTS);
-        let text: String = segments.iter().map(|segment| format!("{segment}\n")).collect();
-        let written = write_file_atomically(files.fs(), &path, text.as_bytes()).during("write", &path);
-        ignore_passing(written.map(|()| self.noted = Some(segments)))
     }
 }
 
@@ -208,7 +196,7 @@ impl Log {
     /// Returns whether the segment's batches are valid.
     pub fn on_checked(&mut self, check: SegmentCheck) -> bool {
         let segment = check.rules.segment;
-        if check.version != self.content_version() || check.files.directory() != self.directory() {
+        if self.is_changing || check.version != self.content_version() || check.files.directory() != self.directory() {
             self.damage.suspects.extend(check.found.first().map(|_| segment));
             return false;
         }
@@ -273,48 +261,17 @@ impl Log {
         self.damage.was_incomplete
     }
 
-    /// Writes or removes `klamm.damaged` (DAMAGE-2). Completes the producer states once all damage is repaired. Call it
-    /// only after the broker has registered. Blocks on the disk.
-    ///
-    /// # Errors
-    /// `Storage` if the disk fails.
-    pub fn note_damage(&mut self, now: TimestampMs) -> Result<(), LogError> {
-        if self.damage.first_segment().is_some() {
-            self.restore_directory()?;
-            return self.damage.write(&self.files);
-        }
-        let completed = self.complete_producers(now);
-        self.poisoning(completed)?;
-        if self.damage.noted.is_some() {
-            self.files.remove(&self.directory().join(DAMAGED_SEGMENTS))?;
-            self.durability.on_names_changed();
-            self.damage.noted = None;
-        }
-        Ok(())
-    }
-
     /// Notes durably, while the log is opened, that it lacks records or has damage in `segment`.
     pub(super) fn note_incomplete(&mut self, segment: Option<Offset>) -> Result<(), LogError> {
         self.damage.was_incomplete = true;
         self.damage.suspects.extend(segment);
-        self.damage.write(&self.files)
+        self.writer().write_damage()
     }
 
     /// Forgets the damage of a segment that was replaced, and has the new one checked.
     pub(super) fn on_replaced(&mut self, segment: Offset) {
         self.damage.found.remove(&segment);
         self.damage.suspects.insert(segment);
-    }
-
-    /// Notes that the log gets a batch after an offset gap. Recovery then doesn't take such a batch for a damaged one.
-    pub(super) fn note_gap(&mut self) -> Result<(), LogError> {
-        if !self.damage.has_gaps {
-            let path = self.directory().join(GAPS);
-            self.files.fs().open(&path, OpenMode::CREATE).during("create", &path)?;
-            self.damage.has_gaps = true;
-            self.durability.on_names_changed();
-        }
-        Ok(())
     }
 
     /// Refuses a read of known damage at once.
@@ -327,6 +284,56 @@ impl Log {
             }),
             None => Ok(()),
         }
+    }
+}
+
+impl LogWriter<'_> {
+    /// Writes or removes `klamm.damaged` (DAMAGE-2). Completes the producer states once all damage is repaired. Call it
+    /// only after the broker has registered. Blocks on the disk.
+    ///
+    /// # Errors
+    /// `Storage` if the disk fails.
+    pub fn note_damage(&mut self, now: TimestampMs) -> Result<(), LogError> {
+        if self.damage.first_segment().is_some() {
+            self.restore_directory()?;
+            return self.write_damage();
+        }
+        let completed = self.complete_producers(now);
+        self.poisoning(completed)?;
+        if self.damage.noted.is_some() {
+            self.unlocked(|files| files.remove(&files.directory().join(DAMAGED_SEGMENTS)))?;
+            self.durability.on_names_changed();
+            self.damage.noted = None;
+        }
+        Ok(())
+    }
+
+    /// Notes that the log gets a batch after an offset gap. Recovery then doesn't take such a batch for a damaged one.
+    pub(super) fn note_gap(&mut self) -> Result<(), LogError> {
+        if !self.damage.has_gaps {
+            let path = self.directory().join(GAPS);
+            self.unlocked(|files| files.fs().open(&path, OpenMode::CREATE))
+                .during("create", &path)?;
+            self.damage.has_gaps = true;
+            self.durability.on_names_changed();
+        }
+        Ok(())
+    }
+
+    /// Adds the suspect and the damaged segments to `klamm.damaged`. A full disk is ignored.
+    fn write_damage(&mut self) -> Result<(), LogError> {
+        let segments: BTreeSet<Offset> = self.damage.found.keys().chain(&self.damage.suspects).copied().collect();
+        if self.damage.noted.as_ref() == Some(&segments) {
+            return Ok(());
+        }
+        let path = self.directory().join(DAMAGED_SEGMENTS);
+        let text: String = segments.iter().map(|segment| format!("{segment}\n")).collect();
+        let written = self.unlocked(|files| write_file_atomically(files.fs(), &path, text.as_bytes()));
+        ignore_passing(
+            written
+                .during("write", &path)
+                .map(|()| self.damage.noted = Some(segments)),
+        )
     }
 }
 

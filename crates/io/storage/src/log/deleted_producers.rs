@@ -11,8 +11,8 @@ use types::{Offset, ProducerId, TimestampMs};
 use crate::atomic_file::read_file;
 use crate::file_names::SNAPSHOT;
 use crate::file_system::OpenMode;
-use crate::log::Log;
 use crate::log::producers::LogProducers;
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 
@@ -34,24 +34,21 @@ impl LogProducers {
             if let Ok(entries) = decode_snapshot(&content) {
                 self.states_mut().add_deleted(&entries, &(start..start), now);
                 let written = self.snapshots.write(files, start, &encode_snapshot(self.states()));
-                ignore_passing(written.and_then(|_| self.sync_snapshot(files, start)))?;
+                ignore_passing(written.and_then(|_| {
+                    if self.has_states() {
+                        sync_snapshot(files, start)
+                    } else {
+                        Ok(())
+                    }
+                }))?;
                 return Ok(Some(start));
             }
         }
         Ok(None)
     }
 
-    /// Makes the snapshot at `offset` durable, if it exists and there are any states.
-    pub(super) fn sync_snapshot(&self, files: &LogFiles, offset: Offset) -> Result<(), LogError> {
-        if self.states().is_empty() && self.stored.is_empty() {
-            return Ok(());
-        }
-        let path = files.path(offset, SNAPSHOT);
-        match files.fs().open(&path, OpenMode::READ_WRITE).during("open", &path) {
-            Err(error) if error.is_not_found() => return Ok(()),
-            file => file?.sync_data().during("sync", &path)?,
-        }
-        files.sync_names()
+    fn has_states(&self) -> bool {
+        !self.states().is_empty() || !self.stored.is_empty()
     }
 }
 
@@ -74,7 +71,9 @@ impl Log {
         let states = self.producers.states_mut();
         states.add_deleted(&entries.unwrap_or_default(), &own, now);
     }
+}
 
+impl LogWriter<'_> {
     /// Notes that the log now lacks only the producers from `next` on. After the last one, the states are made durable.
     ///
     /// # Errors
@@ -83,18 +82,38 @@ impl Log {
         if self.producers.lacking_from.is_none() {
             return Ok(());
         }
+        let saved = if next.is_none() {
+            ignore_passing(self.replace_snapshots(true))
+        } else {
+            Ok(())
+        };
         self.producers.lacking_from = next;
-        if next.is_some() {
-            return Ok(());
-        }
-        let saved = ignore_passing(self.replace_snapshots());
         self.poisoning(saved)
     }
 
-    /// Leaves only a durable snapshot at the log end.
-    pub(super) fn replace_snapshots(&mut self) -> Result<(), LogError> {
-        self.producers.snapshots.remove(&self.files, |_| true)?;
-        self.write_producer_snapshot()?;
-        self.producers.sync_snapshot(&self.files, self.log_end_offset)
+    /// Leaves only a durable snapshot at the log end, or none unless the log `has_producers`.
+    pub(super) fn replace_snapshots(&mut self, has_producers: bool) -> Result<(), LogError> {
+        self.remove_snapshots(|_| true)?;
+        if has_producers {
+            self.write_snapshot_if_complete()?;
+        }
+        self.sync_snapshot(self.log_end_offset)
     }
+
+    /// Makes the snapshot at `offset` durable, if it exists and there are any states.
+    pub(super) fn sync_snapshot(&mut self, offset: Offset) -> Result<(), LogError> {
+        if self.producers.has_states() {
+            self.unlocked(|files| sync_snapshot(files, offset))?;
+        }
+        Ok(())
+    }
+}
+
+fn sync_snapshot(files: &LogFiles, offset: Offset) -> Result<(), LogError> {
+    let path = files.path(offset, SNAPSHOT);
+    match files.fs().open(&path, OpenMode::READ_WRITE).during("open", &path) {
+        Err(error) if error.is_not_found() => return Ok(()),
+        file => file?.sync_data().during("sync", &path)?,
+    }
+    files.sync_names()
 }

@@ -26,10 +26,10 @@ use crate::file_names::{
     ACTIVE_CHECKSUMS, DERIVED, LEADER_EPOCH_CHECKPOINT, LOG, PARTITION_METADATA, SNAPSHOT, TXN_INDEX,
 };
 use crate::file_system::{File, OpenMode};
-use crate::log::Log;
 use crate::log::durability::{FlushProgress, FlushState, LogVersion};
 use crate::log::open_files::sync_reopened;
 use crate::log::snapshots::{RestartOffsets, Snapshots};
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::checksums::SegmentChecksums;
@@ -227,6 +227,8 @@ impl Log {
     }
 
     fn plan_flush(&self, with_snapshot: bool, with_checksums: bool) -> Option<FlushTask> {
+        // UNLOCK-3
+        let (with_snapshot, with_checksums) = (with_snapshot && !self.is_changing, with_checksums && !self.is_changing);
         let durability = &self.durability;
         let names_version = durability.names_version();
         let sync_names = !durability.are_names_synced(names_version);
@@ -327,15 +329,32 @@ impl Log {
         }
     }
 
-    /// Plans and runs a flush, and raises the recovery point. Use it only where holding the log's lock during the sync
-    /// is acceptable.
+    /// [`LogWriter::flush_now`] for a log that isn't shared.
+    ///
+    /// # Errors
+    /// As [`FlushTask::run`].
+    pub fn flush_now(&mut self) -> Result<(), LogError> {
+        self.writer().flush_now()
+    }
+
+    /// [`LogWriter::close_clean`] for a log that isn't shared.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn close_clean(&mut self) -> Result<Offset, LogError> {
+        self.writer().close_clean()
+    }
+}
+
+impl LogWriter<'_> {
+    /// Plans and runs a flush, and raises the recovery point.
     ///
     /// # Errors
     /// As [`FlushTask::run`].
     pub fn flush_now(&mut self) -> Result<(), LogError> {
         self.check_not_poisoned()?;
         if let Some(task) = self.flush_task() {
-            let flushed = task.run()?;
+            let flushed = self.unlocked(|_| task.run())?;
             self.on_flushed(flushed);
         }
         Ok(())

@@ -39,12 +39,12 @@ mod tail_budget;
 mod tail_cache;
 mod timestamps;
 mod truncate;
+mod writer;
 
-pub use append::{BegunAppend, PendingAppend};
+pub use append::PendingAppend;
 pub use compaction::cleaned_group::CleanedGroup;
 pub use compaction::cleaning::{Cleaning, CleaningStep};
 pub use compaction::cleaning_plan::{CleaningBacklog, CleaningInput};
-pub use compaction::removal_horizon::HorizonWrite;
 pub use damage::SegmentCheck;
 pub use derived::index_check::{IndexCheck, RebuiltIndexes};
 pub use epoch_cache::EpochEntry;
@@ -67,6 +67,7 @@ pub use summary::{LogSummary, SummaryTask};
 pub use tail_budget::TailBudget;
 pub use timestamps::TimeLookup;
 pub use truncate::TruncateOutcome;
+pub use writer::{LogLock, LogWriter};
 
 #[cfg(test)]
 mod tests;

@@ -155,6 +155,8 @@ impl Log {
             cleaner: CleanerProgress::new(start),
             damage: KnownDamage::default(),
             summarised: None,
+            is_changing: false,
+            unindexed_from: None,
             config: Arc::new(config),
             files,
         }
@@ -257,7 +259,8 @@ impl Log {
                 reason = "the log end offset is below the log start offset",
                 "truncating the whole log"
             );
-            let outcome = self.truncate_fully_and_start_at(self.log_start_offset, input.now)?;
+            let start = self.log_start_offset;
+            let outcome = self.writer().truncate_fully_and_start_at(start, input.now)?;
             return outcome.deletion.map_or(Ok(()), crate::DeletionTask::run);
         }
         self.tail.clear(self.log_end_offset);
@@ -281,7 +284,7 @@ impl Log {
         self.close_synced_file();
         self.close_recovered_file();
         self.reads.clear();
-        self.close_spare_files()
+        self.writer().close_spare_files()
     }
 }
 

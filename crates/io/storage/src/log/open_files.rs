@@ -15,9 +15,10 @@ use types::Offset;
 
 use crate::descriptors::waiting_for_descriptors;
 use crate::file_names::LOG;
-use crate::file_system::OpenMode;
+use crate::file_system::{File, OpenMode};
 use crate::journal::LogTail;
-use crate::log::Log;
+use crate::log::durability::FlushProgress;
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::scan::SegmentScan;
@@ -55,36 +56,10 @@ pub(super) fn sync_reopened(
 }
 
 impl Log {
-    /// Syncs what was written through closed handles, before the active segment is rolled or truncated.
-    pub(super) fn sync_closed_unsynced(&mut self) -> Result<(), LogError> {
-        let active = self.segments.active();
-        if let Some(bytes) = active.closed_unsynced.clone() {
-            sync_reopened(&self.files, self.log_tail(), active.base_offset, bytes)?;
-            self.segments.active_mut().closed_unsynced = None;
-        }
-        Ok(())
-    }
-
     /// Whether the active segment's file is open. After an append, it is closed only if the budget is used up.
     #[must_use]
     pub fn has_open_file(&self) -> bool {
         self.segments.active().opened_file().is_some()
-    }
-
-    /// Syncs and closes the segment files that have no place in the budget of open files.
-    pub(super) fn close_spare_files(&mut self) -> Result<(), LogError> {
-        let spare = self.segments.unsynced().filter(|(_, file)| !file.may_stay_open());
-        let spare: Vec<_> = spare.map(|(base, file)| (base, Arc::clone(file))).collect();
-        for (base_offset, file) in spare {
-            self.poisoning(file.sync_data().during("sync", &self.files.path(base_offset, LOG)))?;
-            self.segments.release_closed_file(base_offset);
-        }
-        let active = self.segments.active();
-        if let Some(file) = active.opened_file().filter(|file| !file.may_stay_open()) {
-            self.poisoning(file.sync_data().during("sync", active.path()))?;
-            self.segments.active_mut().release_file();
-        }
-        Ok(())
     }
 
     /// Closes the active segment's file if all its records are synced.
@@ -104,31 +79,76 @@ impl Log {
             active.release_file();
         }
     }
+}
+
+impl LogWriter<'_> {
+    /// Syncs what was written through closed handles, before the active segment is rolled or truncated.
+    pub(super) fn sync_closed_unsynced(&mut self) -> Result<(), LogError> {
+        let active = self.segments.active();
+        if let Some(bytes) = active.closed_unsynced.clone() {
+            let (tail, base_offset) = (Arc::clone(self.log_tail()), active.base_offset);
+            self.unlocked(|files| sync_reopened(files, &tail, base_offset, bytes))?;
+            self.segments.active_mut().closed_unsynced = None;
+        }
+        Ok(())
+    }
+
+    /// Syncs and closes the segment files that have no place in the budget of open files.
+    pub(super) fn close_spare_files(&mut self) -> Result<(), LogError> {
+        let spare = self.segments.unsynced().filter(|(_, file)| !file.may_stay_open());
+        let spare: Vec<_> = spare.map(|(base, file)| (base, Arc::clone(file))).collect();
+        for (base_offset, file) in spare {
+            self.sync_segment(base_offset, &*file)?;
+            self.segments.release_closed_file(base_offset);
+        }
+        let active = self.segments.active();
+        if let Some(file) = active.opened_file().filter(|file| !file.may_stay_open()).cloned() {
+            self.sync_segment(active.base_offset, &*file)?;
+            self.segments.active_mut().release_file();
+        }
+        Ok(())
+    }
 
     /// Runs a truncation, which can't be undone, and poisons the log if it fails. A lack of descriptors doesn't poison the log:
     /// the change is refused if they are lacking now, and waits for them once it has begun (FILES-2).
     pub(super) fn change_for_good<T>(
         &mut self,
-        change: impl FnOnce(&mut Self) -> Result<T, LogError>,
+        change: impl FnOnce(&mut Self, &mut FlushProgress) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
-        let probe = |_| self.files.open_log(self.segments.active().base_offset);
-        match (0..TRUNCATION_FILES).map(probe).collect::<Result<Vec<_>, _>>() {
-            Err(error) if error.is_passing() => return Err(error),
-            probes => drop(probes),
+        let (base_offset, flushes) = (
+            self.segments.active().base_offset,
+            Arc::clone(self.durability.flushes()),
+        );
+        let probe = |files: &LogFiles| {
+            let probes = (0..TRUNCATION_FILES).map(|_| files.open_log(base_offset));
+            probes.collect::<Result<Vec<_>, _>>().map(drop)
+        };
+        if let Err(error) = self.unlocked(probe)
+            && error.is_passing()
+        {
+            return Err(error);
         }
         let fenced = self.sync_closed_unsynced();
-        match fenced.and_then(|()| self.log_tail().fence(self.directory())) {
+        match fenced.and_then(|()| self.unlocked(|files| flushes.tail.fence(files.directory()))) {
             Err(error) if error.is_passing() => return Err(error),
             fenced => self.poisoning(fenced)?,
         }
-        let durable_end = self.durable_end();
         let waiting = self.files.on(waiting_for_descriptors(self.files.shared_fs()));
         let files = std::mem::replace(&mut self.files, waiting);
-        let changed = change(self);
+        let changed = self.changing(|log| {
+            let mut progress = log.unlocked(|_| flushes.exclusive());
+            let changed = change(log, &mut progress);
+            // No waiting flush may run on the files of a change that has failed.
+            log.poisoning(changed)
+        });
         self.files = files;
-        let changed = self.poisoning(changed)?;
-        self.restart_tail(durable_end);
+        let changed = changed?;
         self.close_spare_files()?;
         Ok(changed)
+    }
+
+    fn sync_segment(&mut self, base_offset: Offset, file: &dyn File) -> Result<(), LogError> {
+        let synced = self.unlocked(|files| file.sync_data().during("sync", &files.path(base_offset, LOG)));
+        self.poisoning(synced)
     }
 }

@@ -15,7 +15,7 @@
 //!
 //! [`Log`] has no lock: the caller holds a mutex per partition. Slow work is returned as a task, which the caller runs
 //! outside that mutex: [`PreparedRead`](crate::PreparedRead), [`FlushTask`](crate::FlushTask),
-//! [`DeletionTask`](crate::DeletionTask).
+//! [`DeletionTask`](crate::DeletionTask). A [`LogWriter`](crate::LogWriter) changes the files.
 //!
 //! The log consists of the parts below. Each part and each operation on the log has its own source file.
 //!
@@ -72,6 +72,9 @@ pub struct Log {
     pub(super) damage: KnownDamage,
     /// The state of which the log's directory has a summary.
     pub(super) summarised: Option<Summarised>,
+    pub(super) is_changing: bool,
+    /// The end of the last batch before one that follows a gap, until the index has that gap (CHECK-5).
+    pub(super) unindexed_from: Option<Offset>,
 }
 
 /// A version of the log that changes with every truncation and every compacted segment. If it is unchanged, only

@@ -13,7 +13,7 @@
 //!
 //! A replay that meets damaged batches leaves incomplete states. They get no snapshot, and are replayed after the repair.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use bytes::Bytes;
 use partition::producer_state::{CompletedTransaction, ProducerStates, decode_snapshot, encode_snapshot};
@@ -23,11 +23,12 @@ use types::{Offset, ProducerId, TimestampMs};
 
 use crate::atomic_file::read_file;
 use crate::file_names::SNAPSHOT;
-use crate::log::Log;
 use crate::log::deleted_producers::FIRST_ID;
+use crate::log::read::FileRead;
 use crate::log::read_outcome::ReadRequest;
 use crate::log::snapshots::{Snapshots, snapshot_offsets};
 use crate::log::stored_producers::{StoreTask, StoredFiles};
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 use crate::segment::AbortedTransaction;
@@ -46,7 +47,7 @@ const PERIODIC_BYTES_PER_PRODUCER: u64 = 1 << 10;
 const REPLAYED_PRODUCERS_MAX: usize = if cfg!(test) { 1_000 } else { 250_000 };
 
 /// The producer states of one log, and the bookkeeping for their snapshots.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct LogProducers {
     states: ProducerStates,
     unreplicated: UnreplicatedTransactions,
@@ -116,6 +117,11 @@ impl LogProducers {
         self.high_watermark
     }
 
+    fn on_high_watermark(&mut self, high_watermark: Offset) {
+        self.high_watermark = high_watermark;
+        self.unreplicated.on_high_watermark(high_watermark);
+    }
+
     pub(crate) fn states(&self) -> &ProducerStates {
         &self.states
     }
@@ -183,15 +189,14 @@ impl LogProducers {
         self.snapshot_bytes = self.snapshot_bytes.max(applied_bytes);
     }
 
-    /// Removes all states and snapshots, for a log that continues at `start`.
-    pub(crate) fn clear(&mut self, files: &LogFiles, start: Offset) -> Result<(), LogError> {
+    /// Removes all states, for a log that continues at `start`. [`Self::clear_files`] must follow.
+    pub(crate) fn clear(&mut self, start: Offset) {
         self.states.clear();
         self.lacking_from = (start > Offset::ZERO).then_some(FIRST_ID);
         self.snapshot_bytes = self.applied_bytes;
         self.unreplicated = UnreplicatedTransactions::default();
         (self.incomplete_from, self.undecided_from) = (None, None);
         self.high_watermark = Offset::ZERO;
-        self.clear_files(files)
     }
 
     /// Loads the newest usable snapshot at or below `at_most` and returns its offset. Removes damaged snapshots. Also
@@ -298,23 +303,16 @@ impl Log {
     /// Passes the partition's high watermark to the log, which needs it for the last stable offset and producer
     /// snapshots.
     pub fn on_high_watermark(&mut self, high_watermark: Offset) {
-        self.producers.high_watermark = high_watermark;
-        self.producers.unreplicated.on_high_watermark(high_watermark);
+        self.producers.on_high_watermark(high_watermark);
     }
 
-    /// Writes a snapshot of the producer states at the log end offset.
-    ///
-    /// # Errors
-    /// `Storage` if the file can't be written.
-    pub fn write_producer_snapshot(&mut self) -> Result<(), LogError> {
-        if self.producers.are_incomplete() || self.awaits_producers() {
-            return Ok(());
-        }
-        let (current, producers) = (self.restart_offsets(self.recovery_point()), &mut self.producers);
-        let content = encode_snapshot(&producers.states);
-        producers.snapshots.write(&self.files, self.log_end_offset, &content)?;
-        producers.on_snapshot(producers.applied_bytes);
-        producers.snapshots.prune(&self.files, current, current)
+    /// Replaces the states with a changed copy, and keeps what the log has learned since the copy was made (UNLOCK-2).
+    pub(super) fn install_producers(&mut self, mut copy: LogProducers) {
+        copy.on_high_watermark(self.producers.high_watermark.min(self.log_end_offset));
+        copy.states
+            .may_have_forgotten_below(self.producers.states.forgotten_below());
+        copy.stored.are_allowed |= self.producers.stored.are_allowed;
+        self.producers = copy;
     }
 
     /// Whether [`Log::periodic_flush_task`] would write a snapshot of the producer states.
@@ -323,6 +321,40 @@ impl Log {
         let interval = self.producers.states.len() as u64 * PERIODIC_BYTES_PER_PRODUCER;
         self.producers
             .lacks_snapshot_for(interval.clamp(PERIODIC_INTERVAL_BYTES, SNAPSHOT_INTERVAL_BYTES))
+    }
+}
+
+impl LogWriter<'_> {
+    /// Writes a snapshot of the producer states at the log end offset.
+    ///
+    /// # Errors
+    /// `Storage` if the file can't be written.
+    pub fn write_producer_snapshot(&mut self) -> Result<(), LogError> {
+        if self.awaits_producers() {
+            Ok(())
+        } else {
+            self.write_snapshot_if_complete()
+        }
+    }
+
+    pub(super) fn write_snapshot_if_complete(&mut self) -> Result<(), LogError> {
+        if self.producers.are_incomplete() {
+            return Ok(());
+        }
+        let (current, end) = (self.restart_offsets(self.recovery_point()), self.log_end_offset);
+        let (content, snapshots) = (
+            encode_snapshot(&self.producers.states),
+            self.producers.snapshots.clone(),
+        );
+        self.unlocked(|files| snapshots.write(files, end, &content))?;
+        self.producers.snapshot_bytes = self.producers.applied_bytes;
+        self.unlocked(|files| snapshots.prune(files, current, current))
+    }
+
+    /// Removes the snapshots whose offsets are unwanted.
+    pub(super) fn remove_snapshots(&mut self, is_unwanted: impl Fn(Offset) -> bool) -> Result<(), LogError> {
+        let snapshots = self.producers.snapshots.clone();
+        self.unlocked(|files| snapshots.remove(files, is_unwanted))
     }
 
     /// Replays the producer states again if damage has left them incomplete.
@@ -336,54 +368,82 @@ impl Log {
     /// Rebuilds the producer states up to the log end. It loads the newest snapshot at or below `at_most`, and replays
     /// the batches after it. Returns whether these batches may include an abort marker.
     pub(super) fn reload_producers(&mut self, at_most: Offset, now: TimestampMs) -> Result<bool, LogError> {
-        self.on_high_watermark(self.producers.high_watermark.min(self.log_end_offset));
-        let loaded = self
-            .producers
-            .load(&self.files, (self.segments.first_base_offset(), at_most), now)?;
-        let mut from = loaded.unwrap_or(Offset::ZERO).max(self.segments.first_base_offset());
-        let mut may_abort = false;
-        let most = self.producers.states.len() + REPLAYED_PRODUCERS_MAX;
-        while from < self.log_end_offset {
-            from = self.replay_segment(from, most, &mut may_abort, now)?;
-        }
+        let (mut producers, end) = (self.producers.clone(), self.log_end_offset);
+        let may_abort = self.changing(|log| log.replay_producers(&mut producers, at_most, end, now))?;
+        self.install_producers(producers);
         Ok(may_abort)
     }
 
-    /// Applies one segment's batches to the producer states, starting at offset `from`. Returns the next segment's base
-    /// offset. Sets `may_abort` at a marker, and at a damaged batch that may hide one.
-    fn replay_segment(
+    /// Like [`Self::reload_producers`], for a copy of the log's states and up to `end`. The log must be changing (UNLOCK-3).
+    pub(super) fn replay_producers(
         &mut self,
-        from: Offset,
-        most_producers: usize,
-        may_abort: &mut bool,
+        producers: &mut LogProducers,
+        at_most: Offset,
+        end: Offset,
         now: TimestampMs,
-    ) -> Result<Offset, LogError> {
-        let request = ReadRequest {
-            from,
-            max_bytes: 0,
-            up_to: self.log_end_offset,
-            min_one_batch: false,
+    ) -> Result<bool, LogError> {
+        let first = self.segments.first_base_offset();
+        producers.on_high_watermark(producers.high_watermark.min(end));
+        let loaded = self.unlocked(|files| producers.load(files, (first, at_most), now))?;
+        let mut replay = Replay {
+            offsets: loaded.unwrap_or(Offset::ZERO).max(first)..end,
+            log_start_offset: self.log_start_offset,
+            most_producers: producers.states.len() + REPLAYED_PRODUCERS_MAX,
+            now,
+            may_abort: false,
+            damaged_segments: Vec::new(),
         };
-        let read = self.file_read(request);
-        let next = read.next_segment().unwrap_or(self.log_end_offset);
+        while !replay.offsets.is_empty() {
+            let read = self.file_read(ReadRequest::at_least_one(replay.offsets.clone(), 0));
+            self.unlocked(|files| producers.replay_segment(files, &read, &mut replay))?;
+            replay.offsets.start = read.next_segment().unwrap_or(end);
+        }
+        for segment in replay.damaged_segments {
+            self.suspect(segment);
+        }
+        Ok(replay.may_abort)
+    }
+}
+
+/// A running replay of batches.
+struct Replay {
+    /// The offsets that are left.
+    offsets: Range<Offset>,
+    log_start_offset: Offset,
+    most_producers: usize,
+    now: TimestampMs,
+    /// Whether the replay has met a marker, or a damaged batch that may hide one.
+    may_abort: bool,
+    damaged_segments: Vec<Offset>,
+}
+
+impl LogProducers {
+    /// Applies the batches that are left in the segment of `read`.
+    fn replay_segment(&mut self, files: &LogFiles, read: &FileRead, replay: &mut Replay) -> Result<(), LogError> {
+        let Range { start: from, end } = replay.offsets;
         let mut scan = read.checked_scan()?.sequential();
-        while let Some(piece) = scan.next_piece()? {
+        let mut reached = from;
+        while reached < end
+            && let Some(piece) = scan.next_piece()?
+        {
             let located = match piece {
                 Piece::Batch(located) => located,
                 Piece::Damage(damage) => {
-                    self.suspect(damage.segment);
+                    reached = damage.offsets.end;
+                    replay.damaged_segments.push(damage.segment);
                     if damage.offsets.end > from {
-                        *may_abort = true;
-                        self.producers.on_damage(damage.offsets.start);
+                        replay.may_abort = true;
+                        self.on_damage(damage.offsets.start);
                     }
                     continue;
                 }
             };
             let header = &located.header;
-            self.producers.applied_bytes += header.size_bytes() as u64;
+            reached = header.next_offset();
+            self.applied_bytes += header.size_bytes() as u64;
             let is_filler = header.record_count == 0 && !header.has_producer_id();
-            if is_filler && (from..self.log_start_offset).contains(&header.base_offset) {
-                self.producers.forget_all(&self.files)?;
+            if is_filler && (from..replay.log_start_offset).contains(&header.base_offset) {
+                self.forget_all(files)?;
             }
             if header.base_offset < from || !header.has_producer_id() {
                 continue;
@@ -393,23 +453,23 @@ impl Log {
             } else {
                 Bytes::new()
             };
-            *may_abort |= header.is_control();
-            if self.producers.on_batch(header, &bytes, now).is_some() {
-                self.on_high_watermark(self.producers.high_watermark);
+            replay.may_abort |= header.is_control();
+            if self.on_batch(header, &bytes, replay.now).is_some() {
+                self.on_high_watermark(self.high_watermark);
             }
-            if self.producers.states.len() > most_producers {
-                self.store_or_shed(most_producers, now)?;
+            if self.states.len() > replay.most_producers {
+                self.store_or_shed(files, replay)?;
             }
         }
-        Ok(next)
+        Ok(())
     }
 
     /// Sheds only if the format level or a full disk rules out a file.
-    fn store_or_shed(&mut self, most_producers: usize, now: TimestampMs) -> Result<(), LogError> {
-        match self.store_task(usize::MAX, now, 0).map(StoreTask::run) {
-            Some(Ok(stored)) => self.on_producers_stored(stored),
+    fn store_or_shed(&mut self, files: &LogFiles, replay: &Replay) -> Result<(), LogError> {
+        match self.store_task(files, usize::MAX, replay.now, 0).map(StoreTask::run) {
+            Some(Ok(stored)) => self.on_stored(stored),
             Some(Err(error)) if !error.is_passing() => return Err(error),
-            Some(Err(_)) | None => self.producers.states.shed(most_producers / 8 * 7),
+            Some(Err(_)) | None => self.states.shed(replay.most_producers / 8 * 7),
         }
         Ok(())
     }

@@ -36,14 +36,19 @@ pub(crate) struct ReadCache(Arc<Mutex<Content>>);
 impl ReadCache {
     /// Drops the cached read positions, and closes the cached file.
     pub(crate) fn clear(&self) {
-        *self.0.lock() = Content::default();
+        let mut content = self.0.lock();
+        (content.positions, content.file) = (Vec::new(), None);
     }
 
     /// Replaces the cache with an empty one. Reads that are still running can neither use the old positions nor add new
     /// ones (READ-3).
     pub(crate) fn replace(&mut self) {
-        let outdated = std::mem::take(self);
-        *outdated.0.lock() = Content {
+        std::mem::take(self).outdate();
+    }
+
+    /// Makes all reads like those from before [`Self::replace`], while a file may be the old or the new one.
+    pub(crate) fn outdate(&self) {
+        *self.0.lock() = Content {
             is_outdated: true,
             ..Content::default()
         };
@@ -71,7 +76,7 @@ impl ReadCache {
         let mut content = self.0.lock();
         // The old file gives up its place in the budget of open files first.
         content.file = None;
-        content.file = file.may_stay_open().then(|| (segment, Arc::clone(file)));
+        content.file = (!content.is_outdated && file.may_stay_open()).then(|| (segment, Arc::clone(file)));
     }
 
     /// Where the batch at `offset` starts, when an earlier read ended just before it.

@@ -189,7 +189,7 @@ impl Log {
             }
             if !intact {
                 self.remove_segments(bases.get(at + 1..).unwrap_or_default())?;
-                self.forget_active_evidence()?;
+                self.files.forget_active_evidence()?;
                 return Ok(false);
             }
         }
@@ -205,7 +205,7 @@ impl Log {
         // The placeholder is never used: the caller replaces it by the next segment at once.
         let placeholder = ActiveSegment::bare(&self.files, active.base_offset, active.created);
         self.segments.roll(placeholder);
-        self.close_spare_files()
+        self.writer().close_spare_files()
     }
 
     /// Begins a scan of the active segment at its last valid index entry, and makes the log end there.

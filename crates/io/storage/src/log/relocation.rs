@@ -32,7 +32,7 @@ use crate::file_names::{
 use crate::file_system::{FileSystem, OpenMode};
 use crate::log::partition_log::ContentVersion;
 use crate::log::stored_producers::is_producers_file;
-use crate::log::{Log, SegmentInfo, partition_metadata};
+use crate::log::{Log, LogWriter, SegmentInfo, partition_metadata};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 
@@ -96,6 +96,19 @@ impl Log {
         }
     }
 
+    /// Switches the log to `directory`, which holds its complete copy. The log must not have changed since
+    /// [`LogCopy::finish`]. Reads that were prepared earlier still use the old files.
+    pub fn continue_in(&mut self, file_system: Arc<dyn FileSystem>, directory: PathBuf) {
+        self.files = LogFiles::new(file_system, &directory);
+        self.segments.relocate(&self.files);
+        self.durability.relocate(self.log_end_offset);
+        self.restart_tail(self.log_end_offset);
+        // Replace the read cache. Otherwise running reads would put files of the old directory into it.
+        self.reads.replace();
+    }
+}
+
+impl LogWriter<'_> {
     /// Writes indexes and producer states, as a clean shutdown does, but without a sync. The log's files are then up to
     /// date and can be copied.
     ///
@@ -110,7 +123,7 @@ impl Log {
         } else {
             self.write_active_checksums()
         };
-        let written = written.and_then(|()| self.segments.active_mut().write_indexes(self.files.fs()));
+        let written = written.and_then(|()| self.with_active(|active, files| active.write_indexes(files.fs())));
         let written = written.and_then(|()| self.write_producer_snapshot());
         match written {
             Err(error) if error.is_passing() => Err(error),
@@ -123,8 +136,9 @@ impl Log {
     ///
     /// # Errors
     /// `Storage` if the copy's directory can't be created.
-    pub fn begin_copy(&self, file_system: Arc<dyn FileSystem>, directory: PathBuf) -> Result<LogCopy, LogError> {
-        file_system.create_dir_all(&directory).during("create", &directory)?;
+    pub fn begin_copy(&mut self, file_system: Arc<dyn FileSystem>, directory: PathBuf) -> Result<LogCopy, LogError> {
+        self.unlocked(|_| file_system.create_dir_all(&directory))
+            .during("create", &directory)?;
         Ok(LogCopy {
             from: self.files.clone(),
             to: LogFiles::new(file_system, &directory),
@@ -133,17 +147,6 @@ impl Log {
             copied: BTreeMap::new(),
             complete: BTreeSet::new(),
         })
-    }
-
-    /// Switches the log to `directory`, which holds its complete copy. The log must not have changed since
-    /// [`LogCopy::finish`]. Reads that were prepared earlier still use the old files.
-    pub fn continue_in(&mut self, file_system: Arc<dyn FileSystem>, directory: PathBuf) {
-        self.files = LogFiles::new(file_system, &directory);
-        self.segments.relocate(&self.files);
-        self.durability.relocate(self.log_end_offset);
-        self.restart_tail(self.log_end_offset);
-        // Replace the read cache. Otherwise running reads would put files of the old directory into it.
-        self.reads.replace();
     }
 }
 
@@ -205,7 +208,7 @@ impl LogCopy {
         self.copied.values().sum()
     }
 
-    /// Copies the rest of the log and makes all of it durable (MOVE-2). Call [`Log::write_derived`] first, and pause
+    /// Copies the rest of the log and makes all of it durable (MOVE-2). Call [`LogWriter::write_derived`] first, and pause
     /// appends to the log. Afterwards the copy's directory may get the partition's name.
     ///
     /// # Errors

@@ -23,7 +23,7 @@ use crate::file_system::OpenMode;
 use crate::log::compaction::cleaned_group::{CleanedGroup, Replaced};
 use crate::log::damage::{SegmentCheck, keep_bytes};
 use crate::log::durability::LogVersion;
-use crate::log::{EpochEntry, Log, partition_metadata};
+use crate::log::{EpochEntry, Log, LogWriter};
 use crate::log_config::LogConfig;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::batch_rules::are_missing;
@@ -87,35 +87,6 @@ pub struct RepairedSegment {
 }
 
 impl Log {
-    /// Makes the segment with `damage` ready for a repair. An active segment is closed. Flush the log and write the
-    /// checkpoints before the repair begins.
-    ///
-    /// # Errors
-    /// `Storage` if a segment can't be created. `Poisoned` if an earlier write or sync failed.
-    pub fn prepare_repair(&mut self, damage: &Damage, now: TimestampMs) -> Result<(), LogError> {
-        self.check_not_poisoned()?;
-        self.restore_directory()?;
-        // The replacement may be less compacted than the lost records were.
-        self.cleaner.on_repair(damage.offsets.start, self.removal_horizon());
-        if damage.segment == self.segments.active().base_offset {
-            self.roll(now)?;
-        }
-        Ok(())
-    }
-
-    /// Creates the partition's directory again, if it was removed while the broker ran.
-    pub(super) fn restore_directory(&mut self) -> Result<(), LogError> {
-        let (fs, directory) = (self.files.fs(), self.files.directory());
-        if !fs.exists(directory).during("stat", directory)? {
-            crate::create_dir_durably(fs, directory).during("create", directory)?;
-        }
-        if crate::log::read_topic_id(fs, directory).during("read", directory)? != Some(self.topic_id) {
-            partition_metadata::write(fs, directory, self.topic_id)?;
-            self.durability.on_names_changed();
-        }
-        Ok(())
-    }
-
     /// Plans the repair of the closed segment at `base_offset`. No compaction of this log may run during the repair,
     /// because both use the same file names.
     pub fn begin_repair(&self, base_offset: Offset) -> Option<SegmentRepair> {
@@ -141,20 +112,43 @@ impl Log {
             skipped: Vec::new(),
         })
     }
+}
+
+impl LogWriter<'_> {
+    /// Makes the segment with `damage` ready for a repair. An active segment is closed. Flush the log and write the
+    /// checkpoints before the repair begins.
+    ///
+    /// # Errors
+    /// `Storage` if a segment can't be created. `Poisoned` if an earlier write or sync failed.
+    pub fn prepare_repair(&mut self, damage: &Damage, now: TimestampMs) -> Result<(), LogError> {
+        self.check_not_poisoned()?;
+        self.restore_directory()?;
+        // The replacement may be less compacted than the lost records were.
+        let horizon = self.removal_horizon();
+        self.cleaner.on_repair(damage.offsets.start, horizon);
+        if damage.segment == self.segments.active().base_offset {
+            self.roll(now)?;
+        }
+        Ok(())
+    }
 
     /// Replaces a segment with its repaired version. Returns false if the segment has changed meanwhile.
     /// The caller must then abandon `repaired`. The segment is suspect until a check has read it again.
     ///
     /// # Errors
-    /// As [`Log::install_cleaned`].
+    /// As [`LogWriter::install_cleaned`].
     pub fn install_repaired(&mut self, repaired: &RepairedSegment, now: TimestampMs) -> Result<bool, LogError> {
+        self.changing(|log| log.replace_repaired(repaired, now))
+    }
+
+    fn replace_repaired(&mut self, repaired: &RepairedSegment, now: TimestampMs) -> Result<bool, LogError> {
         let (group, base_offset) = (&repaired.group, repaired.group.closed.base_offset);
+        let uncommitted = repaired.skipped_from(self.producers.high_watermark());
         if repaired.doubts_aborts {
             self.doubt_aborts_from(base_offset)?;
         }
-        let uncommitted = repaired.skipped_from(self.producers.high_watermark());
         if let Some(first) = uncommitted.first() {
-            self.producers.snapshots.remove(&self.files, |at| at > first.start)?;
+            self.remove_snapshots(|at| at > first.start)?;
             if self.producers.stored.has_batches_from(first.start) {
                 // A retry of a skipped batch must not count as a duplicate (STORED-3).
                 let reloaded = self.reload_producers(first.start, now);
@@ -194,12 +188,17 @@ impl Log {
     fn doubt_aborts_from(&mut self, base_offset: Offset) -> Result<(), LogError> {
         self.aborted.doubt_from(base_offset);
         let later = self.segments().map(|segment| segment.base_offset);
-        for segment in later.filter(|segment| *segment >= base_offset).collect::<Vec<_>>() {
-            self.segments.set_checksums(segment, None);
-            self.files.suspects().add(segment);
-            self.files.remove(&self.files.path(segment, CHECKSUMS))?;
+        let later: Vec<Offset> = later.filter(|segment| *segment >= base_offset).collect();
+        for segment in &later {
+            self.segments.set_checksums(*segment, None);
+            self.files.suspects().add(*segment);
         }
-        self.forget_active_evidence()
+        self.unlocked(|files| {
+            later
+                .iter()
+                .try_for_each(|segment| files.remove(&files.path(*segment, CHECKSUMS)))?;
+            files.forget_active_evidence()
+        })
     }
 }
 

@@ -2,11 +2,11 @@
 //!
 //! - RET-1: only whole segments below the high watermark are deleted, oldest first. An empty active segment is never
 //!   deleted.
-//! - RET-2: a segment's files are renamed to `.deleted` under the log's lock. Renaming is fast, and keeps the next
-//!   startup from loading the segment. A `DeletionTask` then removes the files outside the lock.
+//! - RET-2: a segment leaves the log in memory, and then its files are renamed to `.deleted`. Renaming is fast, and keeps
+//!   the next startup from loading the segment. A `DeletionTask` removes the files later, while appends go on.
 //! - RET-3: the log start offset rises at once, but one call renames at most `STEP_SEGMENTS` segments, because appends
 //!   wait for it. The others stay whole below the log start offset, as they can after a power cut. The caller deletes
-//!   them in further steps with [`Log::delete_below_start`].
+//!   them in further steps with [`LogWriter::delete_below_start`].
 //! - RET-4: a segment within the grace period after its last append doesn't expire, because a producer may have given its
 //!   records old timestamps. A follower takes over the leader's time of the append, so a copy doesn't restart the period.
 
@@ -17,7 +17,7 @@ use std::time::Duration;
 use types::{Offset, TimestampMs};
 
 use crate::file_names::{DELETED, SEGMENT_FILES};
-use crate::log::Log;
+use crate::log::{Log, LogWriter};
 use crate::log_config::Retention;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
@@ -87,7 +87,7 @@ pub struct RetentionPoint {
 }
 
 impl Log {
-    /// The present moment, for [`Log::delete_retired_at`].
+    /// The present moment, for [`LogWriter::delete_retired_at`].
     #[must_use]
     pub fn retention_point(&self, now: TimestampMs, high_watermark: Offset) -> RetentionPoint {
         let active = self.segments.active();
@@ -100,54 +100,10 @@ impl Log {
         }
     }
 
-    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, or are below the log start. This method
-    /// reads no file. `retention.ms` doesn't delete a segment whose age hasn't been read from disk yet, so run
-    /// [`Log::ages_for_retention`] first.
-    ///
-    /// Ignores the time and the appends since `point`. Deletes nothing if the log was truncated since then.
-    ///
-    /// # Errors
-    /// `Storage` if rolling the active segment or renaming a file fails. `Poisoned` if an earlier write or sync failed.
-    pub fn delete_retired_at(&mut self, point: RetentionPoint, now: TimestampMs) -> Result<Retired, LogError> {
-        self.check_not_poisoned()?;
-        if point.truncations != self.durability.truncations() {
-            return Ok(Retired::default());
-        }
-        let count = self.retired_count(point, self.config.retention());
-        self.delete_oldest(count, now)
-    }
-
-    /// Advances the log start offset (DeleteRecords), and deletes the segments below it. The caller must ensure that
-    /// `offset` isn't above the high watermark, and must checkpoint the new log start offset.
-    ///
-    /// # Errors
-    /// `OffsetOutOfRange` if `offset` is above the log end. `Storage` if a file can't be renamed. `Poisoned` if an
-    /// earlier write or sync failed.
-    pub fn advance_log_start(&mut self, offset: Offset, now: TimestampMs) -> Result<Retired, LogError> {
-        self.check_not_poisoned()?;
-        if offset <= self.log_start_offset {
-            return Ok(Retired::default());
-        }
-        self.check_range(offset)?;
-        self.hide_below(offset);
-        self.delete_oldest(self.closed_below_start(), now)
-    }
-
     /// Advances the log start offset, at most to the log end, without touching the disk. The segments below it stay (RET-3).
     pub fn hide_below(&mut self, offset: Offset) {
         self.log_start_offset = self.log_start_offset.max(offset.min(self.log_end_offset));
         self.epochs.truncate_from_start(self.log_start_offset);
-    }
-
-    /// Deletes the segments whose records are all below the log start, also the active one. It ignores `retention.ms`
-    /// and `retention.bytes`.
-    ///
-    /// # Errors
-    /// As [`Log::delete_retired_at`].
-    pub fn delete_below_start(&mut self, now: TimestampMs) -> Result<Retired, LogError> {
-        self.check_not_poisoned()?;
-        let with_active = self.segments.active().size_bytes > 0 && self.log_start_offset >= self.log_end_offset;
-        self.delete_oldest(self.closed_below_start() + usize::from(with_active), now)
     }
 
     /// The offset after the oldest segments that exceed `limits`, or else the log start offset. It is the log end offset
@@ -159,7 +115,7 @@ impl Log {
         kept.map_or(self.log_end_offset, |kept| kept.base_offset.max(self.log_start_offset))
     }
 
-    /// Whether [`Log::delete_below_start`] has closed segments to delete (RET-3).
+    /// Whether [`LogWriter::delete_below_start`] has closed segments to delete (RET-3).
     #[must_use]
     pub fn has_segments_below_start(&self) -> bool {
         self.closed_below_start() > 0
@@ -215,6 +171,52 @@ impl Log {
         let with_active = active.size_bytes > 0 && high_watermark >= self.log_end_offset && (by_time || by_size);
         closed.len() + usize::from(with_active)
     }
+}
+
+impl LogWriter<'_> {
+    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, or are below the log start. This method
+    /// reads no file. `retention.ms` doesn't delete a segment whose age hasn't been read from disk yet, so run
+    /// [`Log::ages_for_retention`] first.
+    ///
+    /// Ignores the time and the appends since `point`. Deletes nothing if the log was truncated since then.
+    ///
+    /// # Errors
+    /// `Storage` if rolling the active segment or renaming a file fails. `Poisoned` if an earlier write or sync failed.
+    pub fn delete_retired_at(&mut self, point: RetentionPoint, now: TimestampMs) -> Result<Retired, LogError> {
+        self.check_not_poisoned()?;
+        if point.truncations != self.durability.truncations() {
+            return Ok(Retired::default());
+        }
+        let count = self.retired_count(point, self.config.retention());
+        self.delete_oldest(count, now)
+    }
+
+    /// Advances the log start offset (DeleteRecords), and deletes the segments below it. The caller must ensure that
+    /// `offset` isn't above the high watermark, and must checkpoint the new log start offset.
+    ///
+    /// # Errors
+    /// `OffsetOutOfRange` if `offset` is above the log end. `Storage` if a file can't be renamed. `Poisoned` if an
+    /// earlier write or sync failed.
+    pub fn advance_log_start(&mut self, offset: Offset, now: TimestampMs) -> Result<Retired, LogError> {
+        self.check_not_poisoned()?;
+        if offset <= self.log_start_offset {
+            return Ok(Retired::default());
+        }
+        self.check_range(offset)?;
+        self.hide_below(offset);
+        self.delete_oldest(self.closed_below_start(), now)
+    }
+
+    /// Deletes the segments whose records are all below the log start, also the active one. It ignores `retention.ms`
+    /// and `retention.bytes`.
+    ///
+    /// # Errors
+    /// As [`LogWriter::delete_retired_at`].
+    pub fn delete_below_start(&mut self, now: TimestampMs) -> Result<Retired, LogError> {
+        self.check_not_poisoned()?;
+        let with_active = self.segments.active().size_bytes > 0 && self.log_start_offset >= self.log_end_offset;
+        self.delete_oldest(self.closed_below_start() + usize::from(with_active), now)
+    }
 
     fn delete_oldest(&mut self, count: usize, now: TimestampMs) -> Result<Retired, LogError> {
         if count == 0 {
@@ -227,19 +229,19 @@ impl Log {
         let kept_from = self.segments.end_of_closed(step - 1);
         if self.recovery_point() <= kept_from {
             // No flush has synced a snapshot that has these batches yet (PID-9).
-            let synced = ignore_passing(self.producers.sync_snapshot(&self.files, kept_from));
+            let synced = ignore_passing(self.sync_snapshot(kept_from));
             self.poisoning(synced)?;
         }
         self.note_deletion_below(kept_from)?;
-        let segments = self.segments.remove_oldest(step);
+        let log = &mut **self;
+        let segments = log.segments.remove_oldest(step);
+        log.log_start_offset = log.log_start_offset.max(end);
+        log.epochs.truncate_from_start(log.log_start_offset);
+        log.reads.clear();
+        log.aborted.replace(Offset::ZERO..log.segments.first_base_offset(), &[]);
         let bases: Vec<Offset> = segments.iter().map(|segment| segment.base_offset).collect();
         let renamed = self.retire_files(&bases);
         let deletion = self.poisoning(renamed)?;
-        self.log_start_offset = self.log_start_offset.max(end);
-        self.epochs.truncate_from_start(self.log_start_offset);
-        self.reads.clear();
-        self.aborted
-            .replace(Offset::ZERO..self.segments.first_base_offset(), &[]);
         Ok(Retired {
             segments: segments.len(),
             deletion,
@@ -250,17 +252,20 @@ impl Log {
     /// then leaves the indexes behind, startup removes them.
     pub(super) fn retire_files(&mut self, segments: &[Offset]) -> Result<Option<DeletionTask>, LogError> {
         let mut renamed = Vec::new();
-        for base_offset in segments {
-            for suffix in SEGMENT_FILES {
-                let from = self.files.path(*base_offset, suffix);
-                let to = self.files.path(*base_offset, &format!("{suffix}.{DELETED}"));
-                match self.files.fs().rename(&from, &to) {
-                    Ok(()) => renamed.push(to),
-                    Err(error) if error.kind() == ErrorKind::NotFound => {}
-                    Err(error) => return Err(error).during("rename", &from),
+        self.unlocked(|files| {
+            for base_offset in segments {
+                for suffix in SEGMENT_FILES {
+                    let from = files.path(*base_offset, suffix);
+                    let to = files.path(*base_offset, &format!("{suffix}.{DELETED}"));
+                    match files.fs().rename(&from, &to) {
+                        Ok(()) => renamed.push(to),
+                        Err(error) if error.kind() == ErrorKind::NotFound => {}
+                        Err(error) => return Err(error).during("rename", &from),
+                    }
                 }
             }
-        }
+            Ok(())
+        })?;
         if renamed.is_empty() {
             return Ok(None);
         }

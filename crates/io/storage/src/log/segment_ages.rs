@@ -50,7 +50,7 @@ impl AgeCheck {
 }
 
 impl Log {
-    /// A task that reads the segment ages that [`Log::delete_retired_at`] needs. `None` when they are known.
+    /// A task that reads the segment ages that [`LogWriter::delete_retired_at`](crate::LogWriter::delete_retired_at) needs. `None` when they are known.
     #[must_use]
     pub fn ages_for_retention(&self, now: TimestampMs) -> Option<AgeCheck> {
         self.ages_for(self.config.retention(), now)

@@ -95,7 +95,7 @@ impl Log {
     /// directory makes it invalid.
     #[must_use]
     pub fn is_as_in(&self, lookup: &TimeLookup) -> bool {
-        lookup.version == self.content_version() && lookup.files.directory() == self.directory()
+        !self.is_changing && lookup.version == self.content_version() && lookup.files.directory() == self.directory()
     }
 
     /// Checks that a finished lookup has only skipped segments that retention has deleted.

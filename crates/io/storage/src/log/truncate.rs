@@ -11,29 +11,32 @@
 //!   records may be written at offsets below the old recovery point, and a power cut must not bring the old records
 //!   back. The caller has to checkpoint a lowered recovery point before the next append, so that recovery checks those
 //!   new records.
-//! - TRUNC-3: if a batch below the truncation offset is damaged, the truncation fails before it changes
-//!   anything. Truncating at the damaged batch instead would remove acknowledged records from a replica that may still
-//!   be elected as the leader.
+//! - TRUNC-3: a truncation checks the batches from the last kept index entry on. If the segment is suspect, or its indexes
+//!   are wrong, it checks all that stay. If one is damaged, the truncation fails before it changes anything. Truncating
+//!   at the damaged batch instead would remove acknowledged records from a replica that may still be elected as the leader.
+//! - TRUNC-4: the new active segment and the producer states are prepared while the log is whole. Then the owner confirms
+//!   the truncation, and the log in memory changes in one step. The files follow (UNLOCK-1), before any append or flush.
+//!   So the replica can get a new role at any moment: before that step it keeps the old log, and after it the new one.
 
-use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use types::{Offset, TimestampMs};
 
 use crate::checked_copy::write_with_copy;
 use crate::file_age::set_age;
-use crate::file_names::{CHECKSUMS, INDEX, LEADER_EPOCH_CHECKPOINT, LOG, TIME_INDEX};
+use crate::file_names::{CHECKSUMS, LEADER_EPOCH_CHECKPOINT, LOG};
 use crate::file_system::OpenMode;
-use crate::log::Log;
+use crate::log::durability::FlushProgress;
+use crate::log::read::FileRead;
 use crate::log::retention::DeletionTask;
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
+use crate::log_files::LogFiles;
 use crate::room::is_full;
 use crate::segment::ActiveSegment;
-use crate::segment::checksums::{Checksum, SegmentChecksums};
-use crate::segment::scan::SegmentScan;
+use crate::segment::rebuild::IndexBuilder;
 
-/// A marker file that exists while a truncation runs. See [`Log::note_pending_truncation`].
+/// A marker file that exists while a truncation runs. See [`note_pending_truncation`].
 const PENDING_TRUNCATION: &str = "truncation.pending";
 
 /// The result of a truncation.
@@ -48,190 +51,170 @@ pub struct TruncateOutcome {
     pub deletion: Option<DeletionTask>,
 }
 
-/// The end of the last batch that a truncation keeps.
-#[derive(Debug, Clone, Copy)]
-struct KeptEnd {
-    /// The new length of the segment's file.
-    position: u64,
-    log_end_offset: Offset,
-}
-
-impl Log {
-    /// Removes the records at `offset` and above. Removes no records if `offset` is at or above the log end.
+impl LogWriter<'_> {
+    /// Removes the records at `offset` and above. Removes no records if `offset` is at or above the log end, or if the
+    /// owner doesn't confirm the truncation (TRUNC-4).
     ///
     /// # Errors
-    /// `Storage` if a file can't be changed or synced. `Poisoned` if an earlier write or sync failed. `Corrupt` if the
-    /// segment that contains `offset` has a damaged batch below `offset`. After `Corrupt`, the log is unchanged
-    /// and stays usable (TRUNC-3).
+    /// `Storage` if a file can't be changed or synced. `Poisoned` if an earlier write or sync failed. `Corrupt` if a
+    /// batch below `offset` is damaged. After `Corrupt`, the log is unchanged and stays usable (TRUNC-3).
     pub fn truncate_to(&mut self, offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
         self.check_not_poisoned()?;
-        if offset >= self.log_end_offset {
-            self.forget_epochs_without_records();
-            let log_end_offset = self.log_end_offset;
-            return Ok(TruncateOutcome {
-                log_end_offset,
-                recovery_point_lowered: false,
-                deletion: None,
-            });
+        let end = self.log_end_offset;
+        if offset >= end {
+            if self.lock.confirm_truncation(end) {
+                self.forget_epochs_without_records();
+            }
+            return Ok(self.unchanged());
         }
         if offset < self.segments.first_base_offset() {
             return self.truncate_fully_and_start_at(offset, now);
         }
-        let kept = self.find_kept_end(offset)?;
-        self.change_for_good(|log| log.cut(offset, kept, now))
+        let kept = self.kept_segment(offset)?;
+        self.change_for_good(|log, progress| log.cut(kept, progress, now))
     }
 
-    /// Finds the end of the last batch below `offset`, in the segment of `offset`.
-    fn find_kept_end(&self, offset: Offset) -> Result<KeptEnd, LogError> {
+    /// The segment of `offset` with only the batches below it. No file is changed.
+    fn kept_segment(&mut self, offset: Offset) -> Result<ActiveSegment, LogError> {
         let active = self.segments.active();
-        let closed = self.segments.closed_with(offset);
-        let base_offset = closed.map_or(active.base_offset, |(closed, _)| closed.base_offset);
-        let mut check = self.check_of(base_offset, self.segment_at(base_offset).unwrap_or_default());
-        let scan = check.scan()?;
-        // The log ends with the last kept batch, even if `offset` is in a gap after that batch. A restart would find
-        // the same log end.
-        let mut kept = KeptEnd {
-            position: 0,
-            log_end_offset: base_offset,
+        let (base_offset, created, last_append, checksums, unwritten) = match self.segments.closed_with(offset) {
+            Some((it, _)) => (
+                it.base_offset,
+                it.created,
+                it.last_append,
+                it.checksums,
+                Default::default(),
+            ),
+            None => {
+                let unwritten = [active.offset_index.pending_bytes(), active.time_index.pending_bytes()];
+                (
+                    active.base_offset,
+                    active.created,
+                    active.last_append,
+                    active.checksums(),
+                    unwritten,
+                )
+            }
         };
-        while kept.log_end_offset < offset {
-            let Some(located) = scan
-                .next_batch()?
-                .filter(|located| located.header.last_offset() < offset)
-            else {
-                break;
+        let (size_bytes, end) = self.segment_at(base_offset).unwrap_or_default();
+        let (mut whole, rules) = (
+            self.check_of(base_offset, (size_bytes, end)),
+            self.batch_rules(base_offset, end),
+        );
+        let (trusted, config) = (
+            checksums.filter(|_| !self.damage.concerns(base_offset)),
+            self.config().clone(),
+        );
+        self.unlocked(|files| {
+            let mut resumed = None;
+            if let Some(trusted) = &trusted
+                && let Some((segment, entry)) = IndexBuilder::resume_below(files, trusted, &unwritten, offset)?
+            {
+                let read = FileRead::in_segment(files, (rules, size_bytes), offset, (Some(entry), Some(0)));
+                resumed = match read.and_then(|read| read.checked_scan()) {
+                    Err(error) if error.is_not_found() => None,
+                    // The scan starts elsewhere if the entry's batch is damaged.
+                    scan => Some((segment, scan?)).filter(|(segment, scan)| scan.position() == segment.size_bytes),
+                };
+            }
+            let mut start = ActiveSegment::bare(files, base_offset, created);
+            let (kept, scan) = match &mut resumed {
+                Some((segment, scan)) => (segment, scan),
+                None => (&mut start, whole.scan()?),
             };
-            kept = KeptEnd {
-                position: scan.position(),
-                log_end_offset: located.header.next_offset(),
-            };
-        }
-        Ok(kept)
+            // The log ends with the last kept batch, even if `offset` is in a gap after that batch. A restart would find
+            // the same log end.
+            while kept.next_offset() < offset
+                && let Some(located) = scan.next_batch()?.filter(|it| it.header.last_offset() < offset)
+            {
+                kept.index_batch(&config, &located.header);
+            }
+            (kept.created, kept.last_append, kept.is_proven) = (created, last_append, checksums.is_some());
+            Ok(resumed.map_or(start, |(segment, _)| segment))
+        })
     }
 
-    fn cut(&mut self, offset: Offset, kept: KeptEnd, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
-        let flushes = Arc::clone(self.durability.flushes());
-        let mut progress = flushes.exclusive();
-        self.durability.begin_truncation(&mut progress);
-        self.reads.replace();
-        self.note_pending_truncation()?;
-        self.forget_active_evidence()?;
+    fn cut(
+        &mut self,
+        mut kept: ActiveSegment,
+        progress: &mut FlushProgress,
+        now: TimestampMs,
+    ) -> Result<TruncateOutcome, LogError> {
+        let end = kept.next_offset();
+        self.unlocked(note_pending_truncation)?;
+        // This removes the snapshots above the new end. Without them, a start only replays more batches.
+        let mut producers = self.producers.clone();
+        self.replay_producers(&mut producers, end, end, now)?;
+        if !self.lock.confirm_truncation(end) {
+            if self.has_stored_producers() || !producers.stored.is_empty() {
+                // The replay has changed their files (STORED-3).
+                self.reload_producers(end, now)?;
+            }
+            self.unlocked(forget_pending_truncation)?;
+            return Ok(self.unchanged());
+        }
 
-        let removed = self.segments.remove_above(offset);
-        let deletion = self.retire_files(&removed)?;
+        let log = &mut **self;
+        let removed = log.segments.remove_above(kept.base_offset);
         let reopened = if removed.is_empty() {
             None
         } else {
-            self.segments.pop_closed()
+            log.segments.pop_closed()
         };
-        let active = self.segments.active();
-        let checksums = reopened
-            .as_ref()
-            .map_or_else(|| active.checksums(), |closed| closed.checksums);
-        let (base_offset, created, last_append) = reopened
-            .map_or((active.base_offset, active.created, active.last_append), |segment| {
-                (segment.base_offset, segment.created, segment.last_append)
-            });
+        log.aborted.replace(end..Offset(i64::MAX), &[]);
+        kept.aborted = log.aborted.since(kept.base_offset).to_vec();
+        // The handles that wrote the kept batches stay open until these are synced (FILES-3).
+        let _handles = (reopened, std::mem::replace(log.segments.active_mut(), kept));
+        log.log_start_offset = log.log_start_offset.min(end);
+        log.cleaner.on_truncated(end);
+        log.epochs.truncate_from_end(end);
+        let recovery_point = log.recovery_point().min(end);
+        let recovery_point_lowered = log.end_at(end, recovery_point, progress);
+        log.cap_removal_horizon();
+        log.install_producers(producers);
+
+        self.unlocked(LogFiles::forget_active_evidence)?;
+        let deletion = self.retire_files(&removed)?;
         if !removed.is_empty() {
             // Sync the directory before the last kept segment is truncated. Otherwise a power cut could bring back the
             // removed segments that followed it.
-            self.files.sync_names()?;
+            self.unlocked(LogFiles::sync_names)?;
         }
-        self.cut_segment(base_offset, kept.position)?;
-        let log_end_offset = kept.log_end_offset;
-        self.rebuild_active(base_offset..log_end_offset, checksums, created)?;
-        self.segments.active_mut().last_append = last_append;
-        set_age(self.files.fs(), self.segments.active().path(), last_append);
-
-        let recovery_point = self.recovery_point();
-        self.durability.set_recovery_point(recovery_point.min(log_end_offset));
-        self.log_end_offset = log_end_offset;
-        self.log_start_offset = self.log_start_offset.min(log_end_offset);
-        self.cleaner.on_truncated(log_end_offset);
-        self.cap_removal_horizon();
-        self.tail.clear(log_end_offset);
-        self.epochs.truncate_from_end(log_end_offset);
-
-        self.reload_producers(log_end_offset, now)?;
+        self.with_active(|active, files| cut_files(active, files, recovery_point))?;
         self.files.suspects().retry_damaged();
         ignore_passing(self.write_active_checksums())?;
-        self.write_epochs_durably(&mut progress.epochs_written)?;
-        self.forget_pending_truncation()?;
+        self.finish_truncation(progress)?;
         Ok(TruncateOutcome {
-            log_end_offset,
-            recovery_point_lowered: log_end_offset < recovery_point,
+            log_end_offset: end,
+            recovery_point_lowered,
             deletion,
         })
     }
 
-    /// Truncates the segment's file at `position`, and syncs it.
-    fn cut_segment(&self, base_offset: Offset, position: u64) -> Result<(), LogError> {
-        let path = self.files.path(base_offset, LOG);
-        let file = self
-            .files
-            .fs()
-            .open(&path, OpenMode::READ_WRITE)
-            .during("open", &path)?;
-        file.set_len(position).during("truncate", &path)?;
-        file.sync_data().during("sync", &path)
-    }
-
-    /// Makes the truncated segment, which now holds `offsets`, the active one. `checksums` is from before the truncation.
-    fn rebuild_active(
-        &mut self,
-        offsets: Range<Offset>,
-        checksums: Option<SegmentChecksums>,
-        created: TimestampMs,
-    ) -> Result<(), LogError> {
-        let (base_offset, log_end_offset) = (offsets.start, offsets.end);
-        // Write the in-memory index entries first, because reopening the segment reads its indexes from the files.
-        let active = self.segments.active_mut();
-        if base_offset == active.base_offset {
-            // Ignore temporary errors such as a full disk. The segment is then indexed again from its start.
-            ignore_passing(active.write_entries(self.files.fs()))?;
-        }
-        self.files.remove(&self.files.path(base_offset, CHECKSUMS))?;
-        let mut trusted_below = base_offset;
-        if let Some(known) = checksums {
-            let read =
-                |checksum: Checksum, suffix| checksum.read(self.files.fs(), &self.files.path(base_offset, suffix));
-            if read(known.index, INDEX)?.is_some() && read(known.time_index, TIME_INDEX)?.is_some() {
-                trusted_below = log_end_offset;
+    /// Makes the leader epochs and the directory durable (TRUNC-2).
+    fn finish_truncation(&mut self, progress: &mut FlushProgress) -> Result<(), LogError> {
+        let (epochs, version) = (self.epochs.encode(), self.epochs.version());
+        self.unlocked(|files| {
+            let path = files.directory().join(LEADER_EPOCH_CHECKPOINT);
+            match write_with_copy(files.fs(), &path, &epochs) {
+                // A full disk is harmless here. The old `leader-epoch-checkpoint` still lists the removed epochs, but
+                // startup drops epochs above the lowered recovery point. The next flush rewrites the checkpoint file before
+                // it advances the recovery point.
+                Err(error) if is_full(&error) => {}
+                written => {
+                    written.during("write", &path)?;
+                    progress.epochs_written = version;
+                }
             }
-        }
-        let mut active = ActiveSegment::reopen(&self.files, base_offset, trusted_below, created)?;
-        active.is_proven = checksums.is_some();
-        active.reopen_aborted(self.files.fs(), Some(log_end_offset))?;
-        self.aborted.replace(log_end_offset..Offset(i64::MAX), &[]);
-        // The entries in memory are right, while the file may be damaged or lack some because the disk was full.
-        let aborted = self.aborted.since(base_offset).to_vec();
-        active.set_aborted(&self.files, aborted, self.recovery_point())?;
-        let file = active.file(self.files.fs())?;
-        let length = file.len().during("stat", active.path())?;
-        let mut scan = SegmentScan::new(file, active.path().to_owned(), active.size_bytes, length, base_offset);
-        while let Some(located) = scan.next_header()? {
-            active.note_batch(self.files.fs(), &self.config, &located.header)?;
-        }
-        self.segments.replace_active(active);
+            files.sync_names()?;
+            forget_pending_truncation(files)
+        })?;
+        // A check or a copy that was planned meanwhile may have read the old files.
+        self.cleaner.on_installed();
         Ok(())
     }
 
-    fn write_epochs_durably(&mut self, epochs_written: &mut u64) -> Result<(), LogError> {
-        let path = self.directory().join(LEADER_EPOCH_CHECKPOINT);
-        match write_with_copy(self.files.fs(), &path, &self.epochs.encode()) {
-            // A full disk is harmless here. The old `leader-epoch-checkpoint` still lists the removed epochs, but
-            // startup drops epochs above the lowered recovery point. The next flush rewrites the checkpoint file before
-            // it advances the recovery point.
-            Err(error) if is_full(&error) => {}
-            written => {
-                written.during("write", &path)?;
-                *epochs_written = self.epochs.version();
-            }
-        }
-        self.files.sync_names()
-    }
-
-    /// Removes all records. The log continues at `offset`.
+    /// Removes all records, if the owner confirms that (TRUNC-4). The log continues at `offset`.
     ///
     /// # Errors
     /// `Storage` if a file can't be changed or synced. `Poisoned` if an earlier write or sync failed.
@@ -241,85 +224,133 @@ impl Log {
         now: TimestampMs,
     ) -> Result<TruncateOutcome, LogError> {
         self.check_not_poisoned()?;
-        self.change_for_good(|log| log.start_over(offset, now, |log| log.producers.clear(&log.files, offset)))
+        self.change_for_good(|log, progress| log.start_over(offset, false, progress, now))
     }
 
     /// Continues at the base offset of the leader's batch that contains the log end offset. An empty log keeps its
     /// producer states, because they are those before that batch.
     ///
     /// # Errors
-    /// As [`Log::truncate_fully_and_start_at`].
+    /// As [`Self::truncate_fully_and_start_at`].
     pub fn start_at_batch(&mut self, base_offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
-        if self.size_bytes() > 0 {
-            return self.truncate_fully_and_start_at(base_offset, now);
-        }
         self.check_not_poisoned()?;
-        self.change_for_good(|log| log.start_over(base_offset, now, |log| ignore_passing(log.replace_snapshots())))
+        let keeps_producers = self.size_bytes() == 0;
+        self.change_for_good(|log, progress| log.start_over(base_offset, keeps_producers, progress, now))
     }
 
     fn start_over(
         &mut self,
         offset: Offset,
+        keeps_producers: bool,
+        progress: &mut FlushProgress,
         now: TimestampMs,
-        set_producers: impl FnOnce(&mut Self) -> Result<(), LogError>,
     ) -> Result<TruncateOutcome, LogError> {
-        let flushes = Arc::clone(self.durability.flushes());
-        let mut progress = flushes.exclusive();
-        self.durability.begin_truncation(&mut progress);
-        self.reads.replace();
-        self.note_pending_truncation()?;
-        self.forget_active_evidence()?;
-        self.note_deletion_below(offset)?;
+        self.unlocked(note_pending_truncation)?;
+        if !self.lock.confirm_truncation(offset) {
+            self.unlocked(forget_pending_truncation)?;
+            return Ok(self.unchanged());
+        }
 
-        let removed = self.segments.remove_all();
+        let log = &mut **self;
+        let removed = log.segments.remove_all();
+        log.segments
+            .replace_active(ActiveSegment::bare(&log.files, offset, now));
+        log.log_start_offset = offset;
+        log.cleaner.set_first_dirty(offset);
+        log.epochs.clear();
+        log.aborted.replace(Offset::ZERO..Offset(i64::MAX), &[]);
+        let recovery_point_lowered = log.end_at(offset, offset, progress);
+        if !keeps_producers {
+            log.producers.clear(offset);
+        }
+
+        self.unlocked(LogFiles::forget_active_evidence)?;
+        self.note_deletion_below(offset)?;
         let deletion = self.retire_files(&removed)?;
-        let active = ActiveSegment::create(&self.files, offset, now)?;
+        let active = self.unlocked(|files| ActiveSegment::create(files, offset, now))?;
         self.segments.replace_active(active);
         self.durability.on_names_changed();
-
-        let recovery_point_lowered = offset < self.recovery_point();
-        self.durability.set_recovery_point(offset);
-        self.log_start_offset = offset;
-        self.log_end_offset = offset;
-        self.cleaner.set_first_dirty(offset);
-        self.tail.clear(offset);
-        self.epochs.clear();
-        self.aborted.replace(Offset::ZERO..Offset(i64::MAX), &[]);
-        set_producers(self)?;
-        self.write_epochs_durably(&mut progress.epochs_written)?;
-        self.forget_pending_truncation()?;
+        if keeps_producers {
+            ignore_passing(self.replace_snapshots(!self.awaits_producers()))?;
+        } else {
+            let mut producers = self.producers.clone();
+            self.unlocked(|files| producers.clear_files(files))?;
+            self.install_producers(producers);
+        }
+        self.finish_truncation(progress)?;
         Ok(TruncateOutcome {
             log_end_offset: offset,
             recovery_point_lowered,
             deletion,
         })
     }
+}
 
-    fn pending_truncation(&self) -> PathBuf {
-        self.directory().join(PENDING_TRUNCATION)
+/// Truncates and syncs the files of a segment, so that they have what `active` has.
+fn cut_files(active: &mut ActiveSegment, files: &LogFiles, recovery_point: Offset) -> Result<(), LogError> {
+    let (fs, file) = (files.fs(), active.file(files.fs())?);
+    file.set_len(active.size_bytes).during("truncate", active.path())?;
+    file.sync_data().during("sync", active.path())?;
+    files.remove(&files.path(active.base_offset, CHECKSUMS))?;
+    active.offset_index.trim_file(fs)?;
+    active.time_index.trim_file(fs)?;
+    // The entries in memory are right, while the file may be damaged or lack some because the disk was full.
+    let aborted = std::mem::take(&mut active.aborted);
+    active.reopen_aborted(fs, Some(active.next_offset()))?;
+    active.set_aborted(files, aborted, recovery_point)?;
+    set_age(fs, active.path(), active.last_append);
+    Ok(())
+}
+
+fn pending_truncation(files: &LogFiles) -> PathBuf {
+    files.directory().join(PENDING_TRUNCATION)
+}
+
+/// Creates the marker file `truncation.pending`. If `Log::open` finds this marker, it syncs the log before any
+/// append.
+///
+/// If the process is killed during a truncation, the segment file may be shortened but not yet synced. A later
+/// power cut could then undo the truncation, and mix the removed batches with batches that were appended after the
+/// restart. The sync in `Log::open` prevents that.
+///
+/// The marker itself needs no sync. It can only be lost in a power cut, and after a power cut no unsynced changes
+/// are left.
+fn note_pending_truncation(files: &LogFiles) -> Result<(), LogError> {
+    let path = pending_truncation(files);
+    files
+        .fs()
+        .open(&path, OpenMode::CREATE)
+        .during("create", &path)
+        .map(drop)
+}
+
+fn forget_pending_truncation(files: &LogFiles) -> Result<(), LogError> {
+    files.remove(&pending_truncation(files))
+}
+
+impl Log {
+    fn unchanged(&self) -> TruncateOutcome {
+        TruncateOutcome {
+            log_end_offset: self.log_end_offset,
+            recovery_point_lowered: false,
+            deletion: None,
+        }
     }
 
-    /// Creates the marker file `truncation.pending`. If `Log::open` finds this marker, it syncs the log before any
-    /// append.
-    ///
-    /// If the process is killed during a truncation, the segment file may be shortened but not yet synced. A later
-    /// power cut could then undo the truncation, and mix the removed batches with batches that were appended after the
-    /// restart. The sync in `Log::open` prevents that.
-    ///
-    /// The marker itself needs no sync. It can only be lost in a power cut, and after a power cut no unsynced changes
-    /// are left.
-    fn note_pending_truncation(&self) -> Result<(), LogError> {
-        let path = self.pending_truncation();
-        let created = self.files.fs().open(&path, OpenMode::CREATE);
-        created.during("create", &path).map(drop)
-    }
-
-    fn forget_pending_truncation(&self) -> Result<(), LogError> {
-        self.files.remove(&self.pending_truncation())
+    /// Sets the log end offset, and ends the reads and flushes of the old log. Returns whether the recovery point is lower.
+    fn end_at(&mut self, end: Offset, recovery_point: Offset, progress: &mut FlushProgress) -> bool {
+        let is_lowered = recovery_point < self.recovery_point();
+        self.durability.begin_truncation(progress);
+        self.durability.set_recovery_point(recovery_point);
+        self.reads.replace();
+        self.log_end_offset = end;
+        self.tail.clear(end);
+        self.restart_tail(self.durable_end());
+        is_lowered
     }
 
     pub(super) fn truncation_is_pending(&self) -> Result<bool, LogError> {
-        let path = self.pending_truncation();
+        let path = pending_truncation(&self.files);
         self.files.fs().exists(&path).during("stat", &path)
     }
 
@@ -333,6 +364,6 @@ impl Log {
             file.sync_data().during("sync", &self.files.path(base_offset, LOG))?;
         }
         self.files.sync_names()?;
-        self.forget_pending_truncation()
+        forget_pending_truncation(&self.files)
     }
 }

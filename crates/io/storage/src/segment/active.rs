@@ -37,7 +37,7 @@ pub(crate) struct RollLimits {
 }
 
 /// The last segment of a log, to which batches are appended.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct ActiveSegment {
     pub(crate) base_offset: Offset,
     pub(crate) size_bytes: u64,
@@ -250,6 +250,11 @@ impl ActiveSegment {
         &self.path
     }
 
+    /// The offset after the last indexed batch.
+    pub(crate) fn next_offset(&self) -> Offset {
+        self.last_batch.next_offset
+    }
+
     pub(crate) fn max_timestamp(&self) -> Option<MaxTimestamp> {
         self.max_timestamp
     }
@@ -265,13 +270,20 @@ impl ActiveSegment {
         }
     }
 
-    /// Updates size, timestamps and indexes for a batch that was written at the end of the segment.
+    /// Like [`Self::index_batch`], and writes the index entries that are due.
     pub(crate) fn note_batch(
         &mut self,
         file_system: &dyn FileSystem,
         config: &LogConfig,
         header: &BatchHeader,
     ) -> Result<(), LogError> {
+        self.index_batch(config, header);
+        self.offset_index.write_if_due(file_system)?;
+        self.time_index.write_if_due(file_system)
+    }
+
+    /// Updates size, timestamps and indexes in memory, for a batch that was written at the end of the segment.
+    pub(crate) fn index_batch(&mut self, config: &LogConfig, header: &BatchHeader) {
         let timestamp = header.largest_timestamp();
         self.understates |= header.understates_timestamps();
         if self.size_bytes == 0 && timestamp.0 >= 0 {
@@ -288,35 +300,27 @@ impl ActiveSegment {
         if follows_gap || self.bytes_since_index_entry > u64::from(config.index_interval_bytes) {
             let relative_offset = self.relative(header.last_offset());
             let position = u32::try_from(self.size_bytes).unwrap_or(u32::MAX);
-            self.offset_index.append(
-                file_system,
-                OffsetEntry {
-                    relative_offset,
-                    position,
-                },
-            )?;
-            self.note_max_timestamp(file_system)?;
+            self.offset_index.append(OffsetEntry {
+                relative_offset,
+                position,
+            });
+            self.note_max_timestamp();
             self.bytes_since_index_entry = 0;
         }
         self.last_batch = LastBatch::new(self.size_bytes, header);
         let bytes = header.size_bytes() as u64;
         self.size_bytes += bytes;
         self.bytes_since_index_entry += bytes;
-        Ok(())
     }
 
-    pub(super) fn note_max_timestamp(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
+    pub(super) fn note_max_timestamp(&mut self) {
         if let Some((timestamp, offset)) = self.max_record_timestamp {
             let relative_offset = self.relative(offset);
-            self.time_index.append(
-                file_system,
-                TimeEntry {
-                    timestamp: timestamp.0,
-                    relative_offset,
-                },
-            )?;
+            self.time_index.append(TimeEntry {
+                timestamp: timestamp.0,
+                relative_offset,
+            });
         }
-        Ok(())
     }
 
     fn relative(&self, offset: Offset) -> i32 {
@@ -422,7 +426,7 @@ impl ActiveSegment {
 
     /// Writes the in-memory index entries to the index files, including a time index entry for the largest timestamp.
     pub(crate) fn write_indexes(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
-        self.note_max_timestamp(file_system)?;
+        self.note_max_timestamp();
         self.write_entries(file_system)
     }
 

@@ -12,7 +12,7 @@ use crate::file_names::{INDEX, LOG, TIME_INDEX};
 use crate::log_config::LogConfig;
 use crate::log_error::LogError;
 use crate::log_files::LogFiles;
-use crate::segment::checksums::SegmentChecksums;
+use crate::segment::checksums::{Checksum, SegmentChecksums, read_derived};
 use crate::segment::scan::SegmentScan;
 use crate::segment::sparse_index::{SparseIndex, decode_all};
 use crate::segment::{ActiveSegment, IndexEntry, OffsetEntry, TimeEntry};
@@ -50,6 +50,41 @@ impl IndexBuilder {
         builder
     }
 
+    /// Continues after the index entries below `offset`, and also returns the last of them. `unwritten` has the entries
+    /// that the two files lack. `None` if there is no such entry, or if an index doesn't match `checksums`.
+    pub(crate) fn resume_below(
+        files: &LogFiles,
+        checksums: &SegmentChecksums,
+        unwritten: &[Vec<u8>; 2],
+        offset: Offset,
+    ) -> Result<Option<(ActiveSegment, OffsetEntry)>, LogError> {
+        let read = |suffix, checksum: Checksum, unwritten: &[u8]| -> Result<_, LogError> {
+            let mut content = read_derived(files.fs(), &files.path(checksums.base_offset, suffix))?.unwrap_or_default();
+            content.truncate(
+                usize::try_from(checksum.bytes)
+                    .unwrap_or(usize::MAX)
+                    .saturating_sub(unwritten.len()),
+            );
+            let written_bytes = content.len();
+            content.extend(unwritten);
+            Ok((Checksum::of(&content) == checksum).then_some((content, written_bytes)))
+        };
+        let (Some((mut index, index_bytes)), Some((time_index, time_index_bytes))) = (
+            read(INDEX, checksums.index, &unwritten[0])?,
+            read(TIME_INDEX, checksums.time_index, &unwritten[1])?,
+        ) else {
+            return Ok(None);
+        };
+        let is_kept = |entry: &OffsetEntry| checksums.base_offset.plus(entry.key()) < offset;
+        index.truncate(decode_all(&index).partition_point(is_kept) * OffsetEntry::BYTES);
+        let mut segment = Self::resume(files, checksums, &index, &time_index).segment;
+        let last = segment.offset_index.pending().last().copied();
+        segment.offset_index.on_written_up_to(index_bytes / OffsetEntry::BYTES);
+        segment.time_index.on_written_up_to(time_index_bytes / TimeEntry::BYTES);
+        segment.understates = checksums.times.understates;
+        Ok(last.map(|last| (segment, last)))
+    }
+
     fn holding(files: &LogFiles, base_offset: Offset, offsets: Vec<OffsetEntry>, times: Vec<TimeEntry>) -> Self {
         let mut segment = ActiveSegment::bare(files, base_offset, TimestampMs(0));
         segment.offset_index = SparseIndex::in_memory(Arc::clone(&segment.path), offsets);
@@ -78,7 +113,7 @@ impl IndexBuilder {
         while segment.last_batch.next_offset < end {
             match scan.next_checked()? {
                 Some(located) if located.header.next_offset() <= end => {
-                    segment.note_batch(files.fs(), config, &located.header)?;
+                    segment.index_batch(config, &located.header);
                     seen(&located.header);
                 }
                 _ => break,
@@ -88,8 +123,8 @@ impl IndexBuilder {
     }
 
     /// Adds the time index entry for the largest timestamp, with which a closed segment's index ends.
-    pub(crate) fn close(&mut self) -> Result<(), LogError> {
-        self.segment.note_max_timestamp(self.files.fs())
+    pub(crate) fn close(&mut self) {
+        self.segment.note_max_timestamp();
     }
 
     /// The suffix and the content of both index files.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, BufMut};
 
+use crate::atomic_file::ignore_not_found;
 use crate::file_names::beside_log;
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
@@ -30,8 +31,6 @@ pub(crate) struct SparseIndex<E> {
     /// The checksum of the written entries. It is computed from memory, so it reveals later damage to the file.
     written_checksum: Checksum,
     pending: Vec<E>,
-    /// The number of pending entries at which they are written.
-    max_pending: usize,
     last: Option<E>,
 }
 
@@ -43,17 +42,15 @@ impl<E: IndexEntry> SparseIndex<E> {
             written: 0,
             written_checksum: Checksum::default(),
             pending: Vec::new(),
-            max_pending: MAX_PENDING,
             last: None,
         }
     }
 
-    /// An index that keeps `entries` and all later ones in memory, until [`Self::on_written`].
+    /// An index whose `entries` are all pending.
     pub(crate) fn in_memory(log: Arc<Path>, entries: Vec<E>) -> Self {
         Self {
             last: entries.last().copied(),
             pending: entries,
-            max_pending: usize::MAX,
             ..Self::empty(log)
         }
     }
@@ -137,18 +134,38 @@ impl<E: IndexEntry> SparseIndex<E> {
     }
 
     /// Adds an entry. Does nothing if its key is at or below the last entry's key.
-    pub(crate) fn append(&mut self, file_system: &dyn FileSystem, entry: E) -> Result<(), LogError> {
-        if self.last.is_some_and(|last| last.key() >= entry.key()) {
-            return Ok(());
+    pub(crate) fn append(&mut self, entry: E) {
+        if self.last.is_none_or(|last| last.key() < entry.key()) {
+            self.pending.push(entry);
+            self.last = Some(entry);
         }
-        self.pending.push(entry);
-        self.last = Some(entry);
-        if self.pending.len() >= self.max_pending {
-            // A full disk doesn't fail the append. The index entries stay in memory, and the next write overwrites any
-            // partly written entry.
+    }
+
+    /// Whether so many entries are pending that they should be written.
+    pub(crate) fn is_due(&self) -> bool {
+        self.pending.len() >= MAX_PENDING
+    }
+
+    /// Writes the pending entries if they are due. A full disk is no error. The entries then stay in memory, and the next
+    /// write overwrites any partly written one.
+    pub(crate) fn write_if_due(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
+        if self.is_due() {
             ignore_passing(self.write_pending(file_system))?;
         }
         Ok(())
+    }
+
+    /// Removes what the file has behind the written entries.
+    pub(crate) fn trim_file(&self, file_system: &dyn FileSystem) -> Result<(), LogError> {
+        let (path, bytes) = (beside_log(&self.log, E::SUFFIX), self.written_checksum.bytes);
+        let trim = |file: Arc<dyn File>| {
+            if file.len()? > bytes {
+                file.set_len(bytes)
+            } else {
+                Ok(())
+            }
+        };
+        ignore_not_found(file_system.open(&path, OpenMode::READ_WRITE).and_then(trim)).during("truncate", &path)
     }
 
     /// Appends the pending entries to the file. Creates the file even when there are none.
@@ -180,10 +197,15 @@ impl<E: IndexEntry> SparseIndex<E> {
 
     /// Notes that the file holds the pending entries now.
     pub(crate) fn on_written(&mut self) {
+        self.on_written_up_to(usize::MAX);
+    }
+
+    /// Notes that the file holds the first `count` pending entries.
+    pub(crate) fn on_written_up_to(&mut self, count: usize) {
+        let rest = self.pending.split_off(count.min(self.pending.len()));
         self.written_checksum = self.checksum();
         self.written += self.pending.len() as u64;
-        self.pending = Vec::new();
-        self.max_pending = MAX_PENDING;
+        self.pending = rest;
     }
 
     /// The checksum that the file has once the pending entries are written.

@@ -195,6 +195,12 @@ impl ProducerStates {
         self.forgotten_below = self.forgotten_below.max(next);
     }
 
+    /// The id below which unknown producers may have written to this partition.
+    #[must_use]
+    pub fn forgotten_below(&self) -> ProducerId {
+        self.forgotten_below
+    }
+
     /// The states for a log that starts at `offset`, which must not be above the last stable offset. Appending the later
     /// batches to them gives the present states.
     #[must_use]

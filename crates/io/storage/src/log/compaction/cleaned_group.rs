@@ -20,7 +20,7 @@ use types::{Offset, TimestampMs};
 use crate::atomic_file::ignore_not_found;
 use crate::file_names::{CHECKSUMS, INDEX, LOG, LOG_SWAP, SEGMENT_FILES, TIME_INDEX, TXN_INDEX, parse_segment_file};
 use crate::file_system::OpenMode;
-use crate::log::Log;
+use crate::log::LogWriter;
 use crate::log::durability::LogVersion;
 use crate::log::retention::DeletionTask;
 use crate::log_config::LogConfig;
@@ -100,7 +100,7 @@ impl CleanedGroup {
     }
 }
 
-impl Log {
+impl LogWriter<'_> {
     /// Replaces the old segments of `group` with its compacted segment. This method only renames the segments' files,
     /// unless the caller has left it to raise the removal horizon (HORIZON-1). The returned `DeletionTask` removes the
     /// old files.
@@ -117,19 +117,18 @@ impl Log {
         };
         let base_offset = group.closed.base_offset;
         let end = self.segments.end_of_closed(first + group.replaced.len() - 1);
-        if let Some(write) = self.set_removal_horizon(self.removal_horizon().max(group.removal_horizon)) {
-            self.on_horizon_written(write.run()?);
-        }
+        self.set_removal_horizon(self.removal_horizon().max(group.removal_horizon))?;
         if group.removes_markers {
             // Remove the older producer snapshots. A replay from one of them would miss the transaction markers that
             // compaction has removed, and so leave those transactions open.
-            self.producers.snapshots.remove(&self.files, |offset| offset < end)?;
+            self.remove_snapshots(|offset| offset < end)?;
         }
         let cleaned = self.files.cleaned_path(base_offset, LOG);
         let swap = self.files.path(base_offset, LOG_SWAP);
         // If this rename fails, the log is unchanged. So the error doesn't poison the log, and the caller may retry.
-        self.files.fs().rename(&cleaned, &swap).during("rename", &cleaned)?;
-        let installed = self.swap(group, first, end);
+        self.unlocked(|files| files.fs().rename(&cleaned, &swap))
+            .during("rename", &cleaned)?;
+        let installed = self.changing(|log| log.swap(group, first, end));
         self.poisoning(installed).map(|deletion| (true, deletion))
     }
 
@@ -149,16 +148,22 @@ impl Log {
     }
 
     fn swap(&mut self, group: &CleanedGroup, first: usize, end: Offset) -> Result<Option<DeletionTask>, LogError> {
-        // Drop the cached read positions, which are invalid in the compacted file. Clearing the cache isn't enough,
-        // because a read that is already running may open the compacted file too. Replacing the cache stops such a read
-        // from using or adding positions (READ-3).
-        self.reads.replace();
-        let (files, base_offset) = (self.files.clone(), group.closed.base_offset);
-        let rename = |from: PathBuf, to: PathBuf| files.fs().rename(&from, &to).during("rename", &from);
-        for suffix in [INDEX, TIME_INDEX] {
-            rename(files.cleaned_path(base_offset, suffix), files.path(base_offset, suffix))?;
-        }
-        install_txn_index(&files, base_offset)?;
+        // The cached read positions are invalid in the compacted file. Until the last step, a read may open the old file or
+        // the new one, and must neither use nor add positions (READ-3).
+        self.reads.outdate();
+        let base_offset = group.closed.base_offset;
+        let rename = |files: &LogFiles, from: PathBuf, suffix| {
+            files
+                .fs()
+                .rename(&from, &files.path(base_offset, suffix))
+                .during("rename", &from)
+        };
+        self.unlocked(|files| {
+            for suffix in [INDEX, TIME_INDEX] {
+                rename(files, files.cleaned_path(base_offset, suffix), suffix)?;
+            }
+            install_txn_index(files, base_offset)
+        })?;
         let others: Vec<Offset> = group
             .replaced
             .iter()
@@ -166,7 +171,8 @@ impl Log {
             .map(|segment| segment.base_offset)
             .collect();
         let deletion = self.retire_files(&others)?;
-        rename(files.path(base_offset, LOG_SWAP), files.path(base_offset, LOG))?;
+        self.unlocked(|files| rename(files, files.path(base_offset, LOG_SWAP), LOG))?;
+        self.reads.replace();
         let installed = group.closed.clone();
         self.segments.replace_closed(first, group.replaced.len(), installed);
         self.durability.on_names_changed();

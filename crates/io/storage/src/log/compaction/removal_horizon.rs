@@ -12,9 +12,8 @@ use types::Offset;
 
 use crate::atomic_file::{read_text_leniently, write_file_atomically};
 use crate::file_names::REMOVAL_HORIZON;
-use crate::log::Log;
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, StorageContext};
-use crate::log_files::LogFiles;
 use crate::offset_file::{decode, encode};
 
 /// The removal horizon in memory and on disk.
@@ -24,27 +23,6 @@ pub(crate) struct RemovalHorizon {
     /// The offset in the file. `None` if the file is damaged, or a write has begun.
     written: Option<Offset>,
     has_file: bool,
-}
-
-/// A task that writes the removal horizon. Run it outside the log's lock, but while nothing else changes the log's
-/// files. Pass the result to [`Log::on_horizon_written`].
-#[derive(Debug)]
-#[must_use = "the horizon is durable when it has run"]
-pub struct HorizonWrite {
-    files: LogFiles,
-    offset: Offset,
-}
-
-impl HorizonWrite {
-    /// Writes and syncs the file. Returns the offset in it. Blocks on the disk.
-    ///
-    /// # Errors
-    /// `Storage` if the file can't be written.
-    pub fn run(self) -> Result<Offset, LogError> {
-        let path = self.files.directory().join(REMOVAL_HORIZON);
-        write_file_atomically(self.files.fs(), &path, encode(self.offset).as_bytes()).during("write", &path)?;
-        Ok(self.offset)
-    }
 }
 
 impl RemovalHorizon {
@@ -84,19 +62,7 @@ impl Log {
         self.cleaner.first_dirty()
     }
 
-    /// Sets the removal horizon. Returns the task that makes it durable, or `None` if it is durable already.
-    pub fn set_removal_horizon(&mut self, offset: Offset) -> Option<HorizonWrite> {
-        let horizon = &mut self.cleaner.horizon;
-        horizon.offset = offset;
-        if horizon.written == Some(offset) {
-            return None;
-        }
-        horizon.written = None;
-        let files = self.files.clone();
-        Some(HorizonWrite { files, offset })
-    }
-
-    /// Makes the next [`Self::set_removal_horizon`] write the file if there is none (HORIZON-2).
+    /// Makes the next [`LogWriter::set_removal_horizon`] write the file if there is none (HORIZON-2).
     pub fn require_horizon_file(&mut self) {
         let horizon = &mut self.cleaner.horizon;
         horizon.written = horizon.written.filter(|_| horizon.has_file);
@@ -108,12 +74,6 @@ impl Log {
             self.cleaner.horizon.offset = cleaned;
             self.cleaner.horizon.written = None;
         }
-    }
-
-    /// Notes the result of [`HorizonWrite::run`].
-    pub fn on_horizon_written(&mut self, offset: Offset) {
-        self.cleaner.horizon.written = Some(offset);
-        self.cleaner.horizon.has_file = true;
     }
 
     /// Lowers the removal horizon to the log end offset, because the next records won't come from the log that the
@@ -141,6 +101,26 @@ impl Log {
             written,
             has_file: true,
         };
+        Ok(())
+    }
+}
+
+impl LogWriter<'_> {
+    /// Sets the removal horizon, and makes it durable.
+    ///
+    /// # Errors
+    /// `Storage` if the file can't be written.
+    pub fn set_removal_horizon(&mut self, offset: Offset) -> Result<(), LogError> {
+        let horizon = &mut self.cleaner.horizon;
+        horizon.offset = offset;
+        if horizon.written != Some(offset) {
+            horizon.written = None;
+            let path = self.directory().join(REMOVAL_HORIZON);
+            self.unlocked(|files| write_file_atomically(files.fs(), &path, encode(offset).as_bytes()))
+                .during("write", &path)?;
+            let horizon = &mut self.cleaner.horizon;
+            (horizon.written, horizon.has_file) = (Some(offset), true);
+        }
         Ok(())
     }
 }

@@ -9,9 +9,9 @@ use types::{LeaderEpoch, Offset};
 use crate::atomic_file::read_text_leniently;
 use crate::checked_copy::{StoredCopy, copy_path, write_copy, write_with_copy};
 use crate::file_names::{LEADER_EPOCH_CHECKPOINT, LOG};
-use crate::log::Log;
 use crate::log::derived::Proofs;
 use crate::log::epoch_cache::{EpochCache, EpochEntry};
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 use crate::segment::scan::SegmentScan;
@@ -126,15 +126,6 @@ impl Proofs {
 }
 
 impl Log {
-    /// Whether the checked copy has the epochs of all records. Startup drops an epoch without records anyway.
-    pub(in crate::log) fn are_epochs_stored(&self) -> Result<bool, LogError> {
-        let path = self.directory().join(LEADER_EPOCH_CHECKPOINT);
-        let copy = StoredCopy::read(self.files.fs(), &path).during("read", &copy_path(&path))?;
-        let offsets = Offset::ZERO..self.log_end_offset;
-        let stored = copy.text().and_then(EpochCache::decode);
-        Ok(stored.is_some_and(|stored| stored.within(offsets.clone()) == self.epochs.within(offsets)))
-    }
-
     pub(super) fn repair_epochs(&self, repair: &EpochRepair) -> Result<(), LogError> {
         let (fs, path) = (self.files.fs(), self.directory().join(LEADER_EPOCH_CHECKPOINT));
         let written = match repair {
@@ -144,5 +135,18 @@ impl Log {
         };
         // After a temporary error, the next startup finds the same difference.
         ignore_passing(written.during("write", &path))
+    }
+}
+
+impl LogWriter<'_> {
+    /// Whether the checked copy has the epochs of all records. Startup drops an epoch without records anyway.
+    pub(in crate::log) fn are_epochs_stored(&mut self) -> Result<bool, LogError> {
+        let path = self.directory().join(LEADER_EPOCH_CHECKPOINT);
+        let copy = self
+            .unlocked(|files| StoredCopy::read(files.fs(), &path))
+            .during("read", &copy_path(&path))?;
+        let offsets = Offset::ZERO..self.log_end_offset;
+        let stored = copy.text().and_then(EpochCache::decode);
+        Ok(stored.is_some_and(|stored| stored.within(offsets.clone()) == self.epochs.within(offsets)))
     }
 }

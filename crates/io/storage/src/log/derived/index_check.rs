@@ -1,7 +1,7 @@
 //! Checks and rebuilds the derived files of one segment while the log is in use.
 //!
 //! [`Log::index_check`] plans the work under the log's lock. [`IndexCheck::run`] reads the files outside the lock, and
-//! writes new ones under temporary names. [`Log::install_indexes`] renames them under the lock.
+//! writes new ones under temporary names. [`LogWriter::install_indexes`] renames them.
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -10,10 +10,10 @@ use types::Offset;
 
 use crate::atomic_file::write_in_place;
 use crate::file_names::{CHECKSUMS, INDEX, TIME_INDEX, TXN_INDEX};
-use crate::log::Log;
 use crate::log::derived::abort_scan::AbortScan;
 use crate::log::derived::restore::Findings;
 use crate::log::partition_log::ContentVersion;
+use crate::log::{Log, LogWriter};
 use crate::log_config::LogConfig;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
@@ -42,7 +42,7 @@ pub struct IndexCheck {
 
 /// The rebuilt files of a segment. Dropping the value removes the files that weren't installed.
 #[derive(Debug)]
-#[must_use = "pass it to Log::install_indexes"]
+#[must_use = "pass it to LogWriter::install_indexes"]
 pub struct RebuiltIndexes {
     check: IndexCheck,
     builder: Option<IndexBuilder>,
@@ -88,7 +88,9 @@ impl Log {
     pub fn take_suspect_segments(&self) -> Vec<Offset> {
         self.files.suspects().take()
     }
+}
 
+impl LogWriter<'_> {
     /// Replaces the segment's derived files with the rebuilt ones, and logs a warning. Does nothing if the segment has
     /// changed since the check was prepared.
     ///
@@ -96,7 +98,7 @@ impl Log {
     /// `Storage` if a file can't be renamed. For the active segment, also the errors of [`IndexCheck::run`].
     pub fn install_indexes(&mut self, rebuilt: &mut RebuiltIndexes) -> Result<(), LogError> {
         self.check_not_poisoned()?;
-        let check = &mut rebuilt.check;
+        let check = &rebuilt.check;
         let base_offset = check.offsets.start;
         let is_same = check.version == self.content_version()
             && check.files.directory() == self.directory()
@@ -111,9 +113,15 @@ impl Log {
         if !is_same {
             return Ok(());
         }
-        let mut findings = Findings::default();
+        self.changing(|log| log.replace_indexes(rebuilt))
+    }
+
+    fn replace_indexes(&mut self, rebuilt: &mut RebuiltIndexes) -> Result<(), LogError> {
+        let (check, mut findings) = (&rebuilt.check, Findings::default());
+        let base_offset = check.offsets.start;
         for (from, to) in &rebuilt.renames {
-            self.files.fs().rename(from, to).during("rename", from)?;
+            self.unlocked(|files| files.fs().rename(from, to))
+                .during("rename", from)?;
             findings.rebuilt(to);
         }
         rebuilt.renames.clear();
@@ -124,10 +132,11 @@ impl Log {
         if check.is_closed {
             self.segments.set_checksums(base_offset, check.checksums);
         } else if let Some(builder) = rebuilt.builder.take() {
-            let recovery_point = self.recovery_point();
-            let active = self.segments.active_mut();
-            active.set_aborted(&self.files, self.aborted.since(base_offset).to_vec(), recovery_point)?;
-            builder.install(&self.config, active)?;
+            let (recovery_point, aborted) = (self.recovery_point(), self.aborted.since(base_offset).to_vec());
+            self.with_active(|active, files| {
+                active.set_aborted(files, aborted, recovery_point)?;
+                builder.install(&check.config, active)
+            })?;
             ignore_passing(self.write_active_checksums())?;
         }
         if self.segments.are_proven() {
@@ -201,7 +210,7 @@ impl RebuiltIndexes {
             let mut builder = IndexBuilder::new(&check.files, check.offsets.start);
             builder.scan(&check.config, (check.size_bytes, Offset(i64::MAX)), |_| {})?;
             if check.is_closed {
-                builder.close()?;
+                builder.close();
                 check.checksums = Some(builder.checksums());
             }
             contents.extend(builder.contents());

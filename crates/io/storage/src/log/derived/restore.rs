@@ -11,7 +11,7 @@ use crate::file_names::{ACTIVE_CHECKSUMS, CHECKSUMS, SNAPSHOT, TXN_INDEX};
 use crate::log::derived::abort_scan::FoundAborts;
 use crate::log::derived::epochs::EpochRepair;
 use crate::log::derived::segment_proof::{SegmentProof, TrustedSegment};
-use crate::log::{Log, OpenInput};
+use crate::log::{Log, LogWriter, OpenInput};
 use crate::log_config::LogConfig;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
@@ -141,9 +141,9 @@ impl Log {
         } else {
             self.recovery_point()
         };
-        let met_markers = self.reload_producers(at_most, input.now)? || self.producers.has_recovered_markers;
+        let met_markers = self.writer().reload_producers(at_most, input.now)? || self.producers.has_recovered_markers;
         if lacks_snapshot(self)? {
-            ignore_passing(self.write_producer_snapshot())?;
+            ignore_passing(self.writer().write_producer_snapshot())?;
         }
         let segments = self.restoring(&mut proofs, met_markers);
         let found = self.scan_for_aborts(&segments)?;
@@ -286,18 +286,21 @@ impl Log {
             // many small logs would only slow this one.
             return Ok(());
         }
-        ignore_passing(self.write_active_checksums())
+        ignore_passing(self.writer().write_active_checksums())
     }
+}
 
+impl LogWriter<'_> {
     /// Writes the active segment's index entries and their evidence, without a sync.
     pub(in crate::log) fn write_active_checksums(&mut self) -> Result<(), LogError> {
-        let (fs, active) = (self.files.fs(), self.segments.active_mut());
-        let Some(checksums) = active.checksums() else {
+        let Some(checksums) = self.segments.active().checksums() else {
             return Ok(());
         };
-        active.write_entries(fs)?;
-        checksums.write(fs, &self.files.directory().join(ACTIVE_CHECKSUMS))?;
-        active.checksummed_bytes = active.size_bytes;
+        self.with_active(|active, files| {
+            active.write_entries(files.fs())?;
+            checksums.write(files.fs(), &files.directory().join(ACTIVE_CHECKSUMS))
+        })?;
+        self.segments.active_mut().checksummed_bytes = checksums.size_bytes;
         Ok(())
     }
 }

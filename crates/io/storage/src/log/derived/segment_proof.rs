@@ -183,7 +183,7 @@ impl TrustedSegment<'_> {
         })?;
         proof.epochs = is_whole.then_some(epochs);
         if self.is_closed {
-            builder.close()?;
+            builder.close();
             proof.indexes = Some(builder.checksums());
         }
         for (suffix, content) in builder.contents() {

@@ -81,17 +81,4 @@ impl StoredFiles {
         names.iter().try_for_each(|name| files.remove(&name.path(files)))?;
         ignore_passing(files.sync_names())
     }
-
-    /// Removes the files that are unwanted. After a power cut they may be back, which is harmless.
-    pub(super) fn remove(
-        &mut self,
-        files: &LogFiles,
-        is_unwanted: impl Fn(&StoredFile) -> bool,
-    ) -> Result<(), LogError> {
-        while let Some(file) = self.all.iter().copied().find(&is_unwanted) {
-            files.remove(&file.name.path(files))?;
-            self.all.retain(|other| *other != file);
-        }
-        Ok(())
-    }
 }

@@ -9,8 +9,8 @@ use types::TimestampMs;
 
 use super::file::{Reader, StoredFile, Writer, install, temporary_path};
 use crate::directory_health::RESUME_BYTES;
-use crate::log::Log;
 use crate::log::durability::LogVersion;
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 
@@ -37,7 +37,7 @@ pub struct OpenMerge {
 
 /// A merge that has ended, perhaps with an error.
 #[derive(Debug)]
-#[must_use = "pass it to Log::install_merged_producers"]
+#[must_use = "pass it to LogWriter::install_merged_producers"]
 pub struct MergedProducers {
     plan: ProducersMerge,
     output: Result<StoredFile, LogError>,
@@ -87,15 +87,6 @@ fn merge(readers: [Reader; 2], mut writer: Writer, expired_until: TimestampMs) -
 }
 
 impl Log {
-    /// Removes the files whose producers have all expired. Blocks on the disk.
-    ///
-    /// # Errors
-    /// `Storage` if a file can't be removed.
-    pub fn expire_stored_producers(&mut self, expired_until: TimestampMs) -> Result<(), LogError> {
-        let stored = &mut self.producers.stored;
-        stored.remove(&self.files, |file| file.header.seen <= expired_until)
-    }
-
     /// Plans to merge the smallest two files of which one has at most twice the size of the other (STORED-4).
     pub fn plan_producers_merge(&mut self) -> Option<ProducersMerge> {
         let mut committed = self.producers.stored.all.clone();
@@ -110,24 +101,43 @@ impl Log {
             inputs: [*smaller, *larger],
         })
     }
+}
+
+impl LogWriter<'_> {
+    /// Removes the files whose producers have all expired. Blocks on the disk.
+    ///
+    /// # Errors
+    /// `Storage` if a file can't be removed.
+    pub fn expire_stored_producers(&mut self, expired_until: TimestampMs) -> Result<(), LogError> {
+        self.remove_stored(|file| file.header.seen <= expired_until)
+    }
 
     /// Replaces the two files with the merged one, unless they have changed meanwhile. Blocks on the disk.
     ///
     /// # Errors
     /// `Storage` if the disk has failed, and `Corrupt` if a file is damaged. See [`LogError::needs_producer_replay`].
     pub fn install_merged_producers(&mut self, merged: MergedProducers) -> Result<(), LogError> {
-        let (plan, stored) = (merged.plan, &mut self.producers.stored);
+        let (plan, stored) = (merged.plan, &self.producers.stored);
         let is_current =
             plan.version == *self.durability.version() && plan.inputs.iter().all(|input| stored.all.contains(input));
         let installed = match merged.output {
             _ if !is_current => Ok(()),
-            Ok(output) => install(&self.files, output.name).and_then(|()| {
-                stored.all.push(output);
-                stored.remove(&self.files, |file| plan.inputs.contains(file))
+            Ok(output) => self.unlocked(|files| install(files, output.name)).and_then(|()| {
+                self.producers.stored.all.push(output);
+                self.remove_stored(|file| plan.inputs.contains(file))
             }),
             Err(error) => Err(error),
         };
         // After a move, the file is in the old directory, which is removed as a whole.
-        installed.and(self.files.remove(&temporary_path(&self.files, plan.number)))
+        installed.and(self.unlocked(|files| files.remove(&temporary_path(files, plan.number))))
+    }
+
+    /// Removes the files that are unwanted. After a power cut they may be back, which is harmless.
+    fn remove_stored(&mut self, is_unwanted: impl Fn(&StoredFile) -> bool) -> Result<(), LogError> {
+        while let Some(file) = self.producers.stored.all.iter().copied().find(&is_unwanted) {
+            self.unlocked(|files| files.remove(&file.name.path(files)))?;
+            self.producers.stored.all.retain(|other| *other != file);
+        }
+        Ok(())
     }
 }

@@ -4,7 +4,7 @@ use partition::producer_state::{BATCHES_RETAINED, ProducerEntry, StoredProducer,
 use types::{ProducerId, TimestampMs};
 
 use super::file::{Reader, StoredFile};
-use crate::log::Log;
+use crate::log::{Log, LogWriter};
 use crate::log_error::{LogError, ignore_passing};
 use crate::log_files::LogFiles;
 
@@ -43,7 +43,9 @@ impl Log {
             candidates: stored.all.iter().copied().filter(|it| it.header.may_have(id)).collect(),
         })
     }
+}
 
+impl LogWriter<'_> {
     /// Replays all producer states from the first segment, after damage to a file (STORED-5). Blocks on the disk.
     ///
     /// # Errors
@@ -52,10 +54,14 @@ impl Log {
         self.check_not_poisoned()?;
         // No replay restores the deleted batches (PID-9).
         let deleted = encode_snapshot(&self.producers().before(self.log_start_offset));
-        self.producers.states_mut().forget_all();
-        let cleared = self.producers.clear_files(&self.files);
-        let replayed = cleared.and_then(|()| self.reload_producers(self.log_end_offset, now));
+        let (mut producers, end) = (self.producers.clone(), self.log_end_offset);
+        producers.states_mut().forget_all();
+        let replayed = self.changing(|log| {
+            log.unlocked(|files| producers.clear_files(files))?;
+            log.replay_producers(&mut producers, end, end, now)
+        });
         self.poisoning(replayed)?;
+        self.install_producers(producers);
         self.adopt_producers(&deleted, now);
         ignore_passing(self.write_producer_snapshot())
     }

@@ -5,6 +5,7 @@ use types::{ProducerId, TimestampMs};
 
 use super::file::{StoredFile, Writer, install, temporary_path};
 use crate::log::Log;
+use crate::log::producers::LogProducers;
 use crate::log_error::LogError;
 use crate::log_files::LogFiles;
 
@@ -73,20 +74,37 @@ impl Log {
     /// Plans to store at most `count` producers that have been idle for `idle_ms`. `None` if there are none, or if the
     /// files aren't allowed.
     pub fn store_task(&mut self, count: usize, now: TimestampMs, idle_ms: i64) -> Option<StoreTask> {
-        if !self.producers.stored.are_allowed || self.is_poisoned() {
-            return None;
-        }
-        let producers = self.producers().to_store(count.min(PRODUCERS_MAX), now, idle_ms);
-        (!producers.is_empty()).then(|| StoreTask {
-            files: self.files.clone(),
-            number: self.producers.stored.next_number(),
-            producers,
-        })
+        self.check_not_poisoned().ok()?;
+        self.producers.store_task(&self.files, count, now, idle_ms)
     }
 
     /// Removes the stored producers from memory.
     pub fn on_producers_stored(&mut self, stored: StoredProducers) {
-        self.producers.stored.all.push(stored.file);
-        self.producers.states_mut().on_stored(&stored.ids);
+        self.producers.on_stored(stored);
+    }
+}
+
+impl LogProducers {
+    pub(crate) fn store_task(
+        &mut self,
+        files: &LogFiles,
+        count: usize,
+        now: TimestampMs,
+        idle_ms: i64,
+    ) -> Option<StoreTask> {
+        if !self.stored.are_allowed {
+            return None;
+        }
+        let producers = self.states().to_store(count.min(PRODUCERS_MAX), now, idle_ms);
+        (!producers.is_empty()).then(|| StoreTask {
+            files: files.clone(),
+            number: self.stored.next_number(),
+            producers,
+        })
+    }
+
+    pub(crate) fn on_stored(&mut self, stored: StoredProducers) {
+        self.stored.all.push(stored.file);
+        self.states_mut().on_stored(&stored.ids);
     }
 }

@@ -22,7 +22,7 @@ fn segments_that_a_power_cut_brings_back_do_not_count_as_compacted() {
         let mut log = open(&disk, &config(), unclean(Offset(0)));
         append(&mut log, 1, &[(1, Some(1))]).unwrap();
         append(&mut log, 1, &[(1, None)]).unwrap();
-        log.roll(NOW).unwrap();
+        log.writer().roll(NOW).unwrap();
         append(&mut log, 1, &[(2, Some(2))]).unwrap();
         log.flush_now().unwrap();
         compact(&mut log);
@@ -38,7 +38,7 @@ fn segments_that_a_power_cut_brings_back_do_not_count_as_compacted() {
         let mut now = NOW;
         for _ in 0..2 {
             append(&mut log, 1, &[(3, Some(3))]).unwrap();
-            log.roll(now).unwrap();
+            log.writer().roll(now).unwrap();
             log.flush_now().unwrap();
             let later = CleaningInput { now, ..input(&log) };
             if let Some(cleaning) = log.plan_cleaning(later) {
@@ -164,7 +164,7 @@ impl Known {
                     self.note_cleaned(log);
                 }
             }
-            Step::Roll => log.roll(NOW)?,
+            Step::Roll => log.writer().roll(NOW)?,
             Step::Truncate(share) => {
                 // Compacted records were committed, so they are never truncated.
                 let least = self.committed.0.min(log.log_end_offset().0);
@@ -176,7 +176,7 @@ impl Known {
                     .map(|batch| Batch::parse(batch).unwrap().header.next_offset());
                 let whole = whole.take_while(|end| *end <= at).last();
                 self.synced = self.synced.min(whole.unwrap_or(Offset(0)));
-                let cut = log.truncate_to(at, NOW)?;
+                let cut = log.writer().truncate_to(at, NOW)?;
                 self.synced = self.synced.min(cut.log_end_offset);
                 if cut.recovery_point_lowered {
                     self.checkpoint = log.recovery_point();

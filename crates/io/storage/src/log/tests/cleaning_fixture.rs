@@ -69,7 +69,7 @@ pub(super) fn run(log: &mut Log, mut cleaning: Cleaning, bytes: u64) -> Result<u
             CleaningStep::More(_) => {}
             CleaningStep::Overtaken => panic!("overtaken"),
             CleaningStep::Group(group) => {
-                let (done, deletion) = log.install_cleaned(&group)?;
+                let (done, deletion) = log.writer().install_cleaned(&group)?;
                 assert!(done);
                 installed += 1;
                 if let Some(deletion) = deletion {

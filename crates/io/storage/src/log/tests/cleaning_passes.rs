@@ -22,7 +22,7 @@ fn segments_shrink_into_one_and_the_log_reads_as_before() {
     assert!(compact(&mut log) > 5);
     // The next compaction merges the small segments that the first compaction left.
     append(&mut log, 1, &[(9, Some(1))]).unwrap();
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     log.flush_now().unwrap();
     compact(&mut log);
     assert!(log.segments().count() <= 3, "{:?}", log.segments().collect::<Vec<_>>());
@@ -100,10 +100,10 @@ fn the_largest_timestamp_is_that_of_an_existing_record() {
         let batch = at(&log, timestamp, key);
         log.append(&[batch], NOW).unwrap();
     }
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     let batch = at(&log, 600, 3);
     log.append(&[batch], NOW).unwrap();
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     log.flush_now().unwrap();
     assert_eq!(
         log.time_lookup().find_largest().unwrap(),
@@ -175,7 +175,7 @@ fn a_large_active_segment_is_rolled_first() {
     }
     assert!(log.size_bytes() >= 500 && log.size_bytes() < 700);
     assert!(!log.wants_roll_for_cleaning(Offset(0)));
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     log.flush_now().unwrap();
     compact(&mut log);
     assert!(log.size_bytes() < 250, "{}", log.size_bytes());
@@ -259,7 +259,7 @@ fn delete_horizons_enlarge_a_segment_only_up_to_the_limit() {
     for key in 0..10 {
         append(&mut log, 1, &[(key, None)]).unwrap();
     }
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     log.flush_now().unwrap();
     let limit = log.size_bytes() + 4;
     let mut cleaning = log.plan_cleaning(input(&log)).unwrap();

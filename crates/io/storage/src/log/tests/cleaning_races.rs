@@ -36,7 +36,7 @@ fn a_read_that_opens_its_file_after_compaction_skips_nothing() {
         replaced += if key == 1 { batch.len() } else { 0 };
     }
     for _ in 0..2 {
-        log.roll(NOW).unwrap();
+        log.writer().roll(NOW).unwrap();
         append(&mut log, 1, &[(1, Some(2))]).unwrap();
     }
     log.flush_now().unwrap();
@@ -56,7 +56,8 @@ fn a_read_after_retention_finds_the_old_file_or_fails() {
     let wanted = request(0, all[0].len());
     log.release_idle();
     let (sooner, later) = (log.prepare_read(wanted).unwrap(), log.prepare_read(wanted).unwrap());
-    let retired = log.advance_log_start(log.log_end_offset(), NOW).unwrap();
+    let end = log.log_end_offset();
+    let retired = log.writer().advance_log_start(end, NOW).unwrap();
     assert_eq!(sooner.run().unwrap().into_bytes(), all[0]);
     retired.deletion.unwrap().run().unwrap();
     assert!(
@@ -79,13 +80,14 @@ fn a_group_whose_segments_have_changed_is_not_installed() {
         }
     };
     let next = log.segments().nth(1).unwrap().base_offset;
-    let retired = log.advance_log_start(next, NOW).unwrap();
-    let (installed, _) = log.install_cleaned(&group).unwrap();
+    let retired = log.writer().advance_log_start(next, NOW).unwrap();
+    let (installed, _) = log.writer().install_cleaned(&group).unwrap();
     assert!(!installed);
     group.abandon();
     drop(retired);
     // Retention removes the segments that the pass has yet to read.
-    let retired = log.advance_log_start(log.log_end_offset(), NOW).unwrap();
+    let end = log.log_end_offset();
+    let retired = log.writer().advance_log_start(end, NOW).unwrap();
     retired.deletion.unwrap().run().unwrap();
     let mut steps = 0;
     while !matches!(cleaning.step(u64::MAX).unwrap(), CleaningStep::Overtaken) {
@@ -106,8 +108,8 @@ fn a_group_whose_segments_have_changed_is_not_installed() {
             break group;
         }
     };
-    let _ = log.truncate_to(Offset(150), NOW).unwrap();
-    assert!(!log.install_cleaned(&group).unwrap().0);
+    let _ = log.writer().truncate_to(Offset(150), NOW).unwrap();
+    assert!(!log.writer().install_cleaned(&group).unwrap().0);
     log.on_cleaned(&cleaning, Offset(180));
     assert_eq!(log.first_dirty_offset(), Offset(0));
     assert_eq!(read_all(&log, Offset(0), 500), all[..75]);

@@ -119,7 +119,7 @@ impl Known {
                 self.or = Some(after);
                 // Once the truncation has begun, the batches that it removes are no longer required to survive a crash.
                 self.synced = self.synced.min(at / 2 * 2);
-                let outcome = log.truncate_to(Offset(at), NOW)?;
+                let outcome = log.writer().truncate_to(Offset(at), NOW)?;
                 if outcome.recovery_point_lowered {
                     self.checkpoint = log.recovery_point().0;
                 }
@@ -131,7 +131,7 @@ impl Known {
                 let start = log.log_start_offset().0;
                 let at = start + (log.log_end_offset().0 - start) * i64::from(*part) / 255;
                 self.start_at_most = self.start_at_most.max(at);
-                if let Some(deletion) = log.advance_log_start(Offset(at), NOW)?.deletion {
+                if let Some(deletion) = log.writer().advance_log_start(Offset(at), NOW)?.deletion {
                     deletion.run()?;
                 }
             }

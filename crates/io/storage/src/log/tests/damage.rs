@@ -5,7 +5,7 @@ use std::path::Path;
 use bytes::Bytes;
 use types::Offset;
 
-use super::fixture::{DIRECTORY, NOW, fill, open, read_all, small_segments, unclean};
+use super::fixture::{DIRECTORY, NOW, fill, open, read_all, request, small_segments, unclean};
 use crate::testing::MemoryFileSystem;
 use crate::{FileSystem, Log, LogConfig, LogError, OpenMode};
 
@@ -37,7 +37,10 @@ fn a_truncation_above_a_damaged_batch_fails_and_changes_nothing() {
     for config in [small_segments(), one_segment] {
         for byte in [MAGIC, BASE_OFFSET] {
             let (mut log, batches) = damaged_log(&config, byte);
-            let truncated = log.truncate_to(Offset(12), NOW);
+            let truncated = log.writer().truncate_to(Offset(6), NOW);
+            assert!(matches!(truncated, Err(LogError::Corrupt { .. })), "{truncated:?}");
+            log.suspect(Offset(0));
+            let truncated = log.writer().truncate_to(Offset(12), NOW);
             assert!(matches!(truncated, Err(LogError::Corrupt { .. })), "{truncated:?}");
             assert!(!log.is_poisoned());
             assert_eq!(log.log_end_offset(), Offset(60));
@@ -50,10 +53,21 @@ fn a_truncation_above_a_damaged_batch_fails_and_changes_nothing() {
 fn a_truncation_removes_a_damaged_batch_at_its_offset() {
     for byte in [MAGIC, BASE_OFFSET] {
         let (mut log, mut batches) = damaged_log(&small_segments(), byte);
-        let outcome = log.truncate_to(Offset(3), NOW).unwrap();
+        let outcome = log.writer().truncate_to(Offset(3), NOW).unwrap();
         assert_eq!(outcome.log_end_offset, Offset(3));
         batches.truncate(1);
         batches.extend(fill(&mut log, 2, 2));
         assert_eq!(read_all(&log, Offset(0), 5000), batches);
+    }
+}
+
+#[test]
+fn a_truncation_keeps_all_batches_if_unnoticed_damage_is_before_its_index_entry() {
+    for byte in [MAGIC, BASE_OFFSET] {
+        let (mut log, batches) = damaged_log(&small_segments(), byte);
+        let outcome = log.writer().truncate_to(Offset(12), NOW).unwrap();
+        assert_eq!(outcome.log_end_offset, Offset(12));
+        assert_eq!(read_all(&log, Offset(6), 5000), batches[2..4]);
+        assert!(matches!(log.read(request(3, 5000)), Err(LogError::Corrupt { .. })));
     }
 }

@@ -65,8 +65,12 @@ fn built(mut seed: u64) -> (MemoryFileSystem, Log) {
         log.on_high_watermark(log.log_end_offset().plus(-5));
         match (epoch, kind % 4) {
             (2 | 3, 1) => drop(compact(&mut log, epoch.into(), true).unwrap()),
-            (3, 2) => drop(log.truncate_to(log.log_end_offset().plus(-4), NOW).unwrap()),
+            (3, 2) => {
+                let offset = log.log_end_offset().plus(-4);
+                drop(log.writer().truncate_to(offset, NOW).unwrap());
+            }
             (3, 3) => log
+                .writer()
                 .advance_log_start(Offset(20), NOW)
                 .unwrap()
                 .deletion
@@ -146,7 +150,7 @@ fn damage(disk: &MemoryFileSystem, path: &Path, kind: u64, seed: &mut u64) {
 
 fn check_indexes(log: &mut Log, base_offset: Offset) -> Result<bool, LogError> {
     let rebuilt = log.index_check(base_offset).unwrap().run()?;
-    let installed = rebuilt.map(|mut rebuilt| log.install_indexes(&mut rebuilt));
+    let installed = rebuilt.map(|mut rebuilt| log.writer().install_indexes(&mut rebuilt));
     Ok(installed.transpose()?.is_some())
 }
 
@@ -194,7 +198,7 @@ fn damage_to_any_derived_file_of_a_running_log_changes_no_answer() {
         }
         let end = log.log_end_offset().plus(-((random(&mut seed) % 16) as i64));
         for log in [&mut log, &mut twin] {
-            let _ = log.truncate_to(end, NOW).unwrap();
+            let _ = log.writer().truncate_to(end, NOW).unwrap();
             write_in_epoch(log, &mixed(case, 10), 6);
             log.flush_now().unwrap();
         }
@@ -241,7 +245,7 @@ fn outdated_evidence_is_not_trusted() {
     let input = stop(&disk, log, true);
     let old = disk.copy();
     let mut log = open(&disk, &config(), input);
-    let _ = log.truncate_to(Offset(2), NOW).unwrap();
+    let _ = log.writer().truncate_to(Offset(2), NOW).unwrap();
     write_in_epoch(&mut log, &transactions(Entry::Abort)[2..], 2);
     let (expected, input) = (answers(&log), stop(&disk, log, true));
     remove(&disk, |name| is_own(name) || name.ends_with(".txnindex"));
@@ -295,9 +299,9 @@ fn a_check_that_a_truncation_has_overtaken_installs_nothing() {
     let (disk, mut log) = built(0);
     remove(&disk, |name| name.ends_with("index"));
     let mut rebuilt = log.index_check(Offset(0)).unwrap().run().unwrap().unwrap();
-    let _ = log.truncate_to(Offset(5), NOW).unwrap();
+    let _ = log.writer().truncate_to(Offset(5), NOW).unwrap();
     let expected = answers(&log);
-    log.install_indexes(&mut rebuilt).unwrap();
+    log.writer().install_indexes(&mut rebuilt).unwrap();
     drop(rebuilt);
     assert_eq!(answers(&log), expected);
     assert!(files(&disk, |name| name.ends_with(".tmp")).is_empty());

@@ -62,7 +62,7 @@ fn a_flush_from_before_a_truncation_does_nothing() {
     let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
     fill(&mut log, 20, 1);
     let task = log.flush_task().unwrap();
-    let outcome = log.truncate_to(Offset(30), NOW).unwrap();
+    let outcome = log.writer().truncate_to(Offset(30), NOW).unwrap();
     assert!(!outcome.recovery_point_lowered);
     fill(&mut log, 20, 2);
     let flushed = task.run().unwrap();
@@ -106,7 +106,7 @@ fn a_clean_shutdown_syncs_only_a_log_that_has_changed() {
     assert!(close_syncs_after(|log| drop(fill(log, 1, 5))));
     assert!(close_syncs_after(|log| log.check_recovered_epoch(LeaderEpoch(2))));
     assert!(close_syncs_after(|log| {
-        let _ = log.truncate_to(Offset(3), NOW).unwrap();
+        let _ = log.writer().truncate_to(Offset(3), NOW).unwrap();
         fill(log, 1, 5);
     }));
 }

@@ -137,7 +137,7 @@ fn a_follower_truncates_on_a_full_disk() {
     for (disk, mut log, taken) in capacities().filter_map(full_log) {
         let kept = taken.len() / 2;
         let cut = Offset(i64::try_from(kept).unwrap() * 3);
-        let outcome = log.truncate_to(cut, NOW);
+        let outcome = log.writer().truncate_to(cut, NOW);
         // Without room to create `truncation.pending`, the truncation fails and changes nothing.
         let Ok(outcome) = outcome else { continue };
         assert_eq!(outcome.log_end_offset, cut);

@@ -15,7 +15,7 @@ fn with_segments(disk: &MemoryFileSystem, count: usize) -> Log {
     let mut log = open(disk, &small_segments(), unclean(Offset(0)));
     for _ in 0..count {
         fill(&mut log, 1, 1);
-        log.roll(NOW).unwrap();
+        log.writer().roll(NOW).unwrap();
     }
     log.flush_now().unwrap();
     log
@@ -25,9 +25,9 @@ fn with_segments(disk: &MemoryFileSystem, count: usize) -> Log {
 fn a_flush_visits_only_the_new_segments() {
     let mut log = with_segments(&MemoryFileSystem::new(), 20);
     fill(&mut log, 1, 1);
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     assert_eq!(log.segments.recently_closed().len(), 1);
-    let _ = log.advance_log_start(Offset(30), NOW).unwrap();
+    let _ = log.writer().advance_log_start(Offset(30), NOW).unwrap();
     assert_eq!(log.segments.recently_closed().len(), 1);
     assert_eq!(log.segments.unsynced().count(), 1);
 }
@@ -35,7 +35,7 @@ fn a_flush_visits_only_the_new_segments() {
 #[test]
 fn the_bytes_from_an_offset_follow_rolls_and_deletions() {
     let mut log = with_segments(&MemoryFileSystem::new(), 5);
-    let _ = log.advance_log_start(Offset(3), NOW).unwrap();
+    let _ = log.writer().advance_log_start(Offset(3), NOW).unwrap();
     fill(&mut log, 1, 1);
     let size = batch(0, 1, 3, 20, 0).len() as u64;
     let found = [0, 3, 8, 15, 17, 18, 99].map(|offset| log.bytes_from(Offset(offset)));
@@ -125,7 +125,7 @@ fn the_first_step_of_retention_costs_the_same_for_any_number_of_segments() {
         let mut log = with_segments(&disk, count);
         let (before, end) = (disk.calls_made(), log.log_end_offset());
         let point = log.retention_point(NOW.plus_ms(1 << 40), end);
-        let _ = log.delete_retired_at(point, NOW).unwrap();
+        let _ = log.writer().delete_retired_at(point, NOW).unwrap();
         let calls = disk.calls_made() - before;
         assert_eq!(log.log_start_offset(), end);
 
@@ -145,7 +145,7 @@ fn the_first_step_of_retention_costs_the_same_for_any_number_of_segments() {
         }
         assert!(log.has_upkeep());
         while log.has_segments_below_start() {
-            let _ = log.delete_below_start(NOW).unwrap();
+            let _ = log.writer().delete_below_start(NOW).unwrap();
         }
         assert_eq!(log.segments().count(), 1);
         calls

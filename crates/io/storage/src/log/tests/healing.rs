@@ -90,17 +90,17 @@ pub(super) fn scrub(log: &mut Log) -> Vec<Damage> {
         if log.on_checked(check)
             && let Ok(Some(mut rebuilt)) = log.index_check(segment.base_offset).unwrap().run()
         {
-            log.install_indexes(&mut rebuilt).unwrap();
+            log.writer().install_indexes(&mut rebuilt).unwrap();
         }
     }
-    log.note_damage(NOW).unwrap();
+    log.writer().note_damage(NOW).unwrap();
     log.damage().cloned().collect()
 }
 
 /// Repairs all damage from `good`, or skips it.
 pub(super) fn heal(log: &mut Log, good: Option<&Log>) {
     while let Some(damage) = scrub(log).first() {
-        log.prepare_repair(damage, NOW).unwrap();
+        log.writer().prepare_repair(damage, NOW).unwrap();
         log.flush_now().unwrap();
         let mut repair = log.begin_repair(damage.segment).unwrap();
         'segment: loop {
@@ -123,7 +123,7 @@ pub(super) fn heal(log: &mut Log, good: Option<&Log>) {
                 }
             }
         }
-        assert!(log.install_repaired(&repair.finish().unwrap(), NOW).unwrap());
+        assert!(log.writer().install_repaired(&repair.finish().unwrap(), NOW).unwrap());
         log.flush_now().unwrap();
     }
     assert!(!log.needs_healing());
@@ -408,7 +408,7 @@ fn a_missing_last_segment_makes_the_log_incomplete_until_the_broker_has_register
     assert!(log.was_incomplete());
     let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
     assert!(log.was_incomplete());
-    log.note_damage(NOW).unwrap();
+    log.writer().note_damage(NOW).unwrap();
     assert!(!open(&disk, &small_segments(), unclean(Offset(0))).was_incomplete());
 }
 
@@ -469,7 +469,7 @@ fn a_batch_in_the_value_of_a_torn_batch_is_not_taken_for_a_record() {
 fn a_log_that_starts_anew_lower_is_not_taken_for_incomplete() {
     let write = |log: &mut Log| {
         plain(log);
-        drop(log.truncate_fully_and_start_at(Offset(0), NOW).unwrap());
+        drop(log.writer().truncate_fully_and_start_at(Offset(0), NOW).unwrap());
         fill(log, 1, 5);
     };
     assert!(!harmed(write, While::Killed, |_| {}).1.was_incomplete());
@@ -480,7 +480,7 @@ fn an_abort_that_arrives_while_its_only_batch_is_damaged_is_known_after_the_repa
     let begin = |log: &mut Log| {
         write(log, &[Entry::Put(1, 1), Entry::Put(2, 2), Entry::Commit(2)]);
         log.flush_now().unwrap();
-        log.write_active_checksums().unwrap();
+        log.writer().write_active_checksums().unwrap();
     };
     let (good, disk) = (whole(begin), harmed(begin, While::Running, |_| {}).0);
     flip(&disk, &good, 0, (64, 0));
@@ -496,10 +496,10 @@ fn deleted_segments_are_not_missing_when_a_kill_precedes_the_checkpoint() {
     let deletions: [fn(&mut Log); 2] = [
         |log| {
             let second = log.segments().nth(1).unwrap().base_offset;
-            let deletion = log.advance_log_start(second, NOW).unwrap().deletion;
+            let deletion = log.writer().advance_log_start(second, NOW).unwrap().deletion;
             deletion.unwrap().run().unwrap();
         },
-        |log| drop(log.truncate_fully_and_start_at(Offset(100), NOW).unwrap()),
+        |log| drop(log.writer().truncate_fully_and_start_at(Offset(100), NOW).unwrap()),
     ];
     for delete in deletions {
         let write = |log: &mut Log| {
@@ -518,7 +518,7 @@ fn a_segment_that_is_missing_behind_deleted_ones_is_noticed() {
     let bases: Vec<_> = whole(plain).segments().map(|segment| segment.base_offset).collect();
     let write = |log: &mut Log| {
         plain(log);
-        drop(log.advance_log_start(bases[1], NOW).unwrap());
+        drop(log.writer().advance_log_start(bases[1], NOW).unwrap());
     };
     let remove = |disk: &MemoryFileSystem| disk.remove_file(&segment_path(bases[1])).unwrap();
     let (_, mut log) = harmed(write, While::Killed, remove);
@@ -537,7 +537,7 @@ fn missing_records_at_a_log_start_inside_a_batch_begin_with_that_batch() {
         ..unclean(good.log_end_offset())
     };
     let mut log = open(&disk, &small_segments(), input);
-    log.extend_lost_start(Offset(3), NOW).unwrap();
+    log.writer().extend_lost_start(Offset(3), NOW).unwrap();
     heal(&mut log, Some(&good));
     assert_eq!(log.log_start_offset(), Offset(4));
     assert_eq!(read_all(&log, Offset(4), 5000), read_all(&good, Offset(4), 5000));
@@ -548,7 +548,7 @@ fn a_repair_leaves_the_cleaner_checkpoint_at_the_removal_horizon() {
     let good = whole(plain);
     let (_, mut log) = harmed(plain, While::Running, |disk| flip(disk, &good, 1, (65, 0)));
     log.set_first_dirty_offset(Offset(12));
-    drop(log.set_removal_horizon(Offset(9)));
+    log.writer().set_removal_horizon(Offset(9)).unwrap();
     heal(&mut log, Some(&good));
     assert_eq!(log.cleaned_up_to(), Some(Offset(9)));
 }

@@ -8,9 +8,7 @@ use types::{Offset, PartitionIndex, TopicIdPartition, TopicName, TopicPartition}
 
 use super::fixture::{NOW, batch, read_all, topic_id, unclean};
 use crate::testing::{MemoryFileSystem, Operation};
-use crate::{
-    BegunAppend, FileSystem, Journal, Log, LogConfig, LogDirectory, LogError, OpenInput, OpenMode, with_file_budget,
-};
+use crate::{FileSystem, Journal, Log, LogConfig, LogDirectory, LogError, OpenInput, OpenMode, with_file_budget};
 
 /// One process on a disk.
 pub(super) struct Process {
@@ -68,11 +66,7 @@ impl Process {
 
 /// Appends in two steps, as a broker does.
 pub(super) fn append(log: &mut Log, batch: &bytes::Bytes) -> Result<(), LogError> {
-    let BegunAppend::Pending(pending) = log.begin_append(std::slice::from_ref(batch), NOW)? else {
-        return Ok(());
-    };
-    let written = pending.write();
-    log.finish_append(pending, written)
+    log.append(std::slice::from_ref(batch), NOW)
 }
 
 fn append_one(log: &mut Log) {
@@ -163,11 +157,13 @@ fn a_failed_commit_is_not_retried_but_a_full_disk_only_causes_a_bypass() {
 fn an_abandoned_batch_does_not_return_in_place_of_the_next() {
     for seed in 0..20 {
         let (disk, process, mut logs) = started(1, 1);
-        let BegunAppend::Pending(abandoned) = logs[0].begin_append(&[batch(0, 1, 1, 30, 0)], NOW).unwrap() else {
-            unreachable!("the batch fits into the segment")
-        };
+        let abandoned = logs[0]
+            .writer()
+            .begin_append(&[batch(0, 1, 1, 30, 0)], NOW)
+            .unwrap()
+            .unwrap();
         abandoned.write().unwrap();
-        logs[0].abandon_append(abandoned).unwrap();
+        logs[0].writer().abandon_append(abandoned).unwrap();
         append_one(&mut logs[0]);
         process.commit(&logs);
         if logs[0].log_tail().is_bypassing() {
@@ -223,7 +219,7 @@ fn a_journal_that_is_not_enabled_writes_no_file() {
     process.journal.close().unwrap();
     append_one(&mut logs[0]);
     process.commit(&logs);
-    let _ = logs[0].truncate_to(Offset::ZERO, NOW).unwrap();
+    let _ = logs[0].writer().truncate_to(Offset::ZERO, NOW).unwrap();
     assert!(process.journal.begin_round().is_empty());
     process.journal.free().unwrap();
     assert_eq!(journal_files(&disk), [""; 0]);

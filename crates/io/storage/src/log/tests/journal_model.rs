@@ -99,7 +99,7 @@ impl Trial {
             93..95 => {
                 let end = expected.batches.len().saturating_sub(1 + number % 4);
                 (expected.durable, expected.epoch) = (expected.durable.min(end), expected.epoch + 1);
-                match log.truncate_to(Offset(end as i64), NOW) {
+                match log.writer().truncate_to(Offset(end as i64), NOW) {
                     Err(error) if error.is_passing() && !log.is_poisoned() => return Some(()),
                     truncated => drop(truncated.ok()?),
                 }

@@ -28,3 +28,4 @@ mod summaries;
 mod times;
 mod transactions;
 mod two_steps;
+mod writers;

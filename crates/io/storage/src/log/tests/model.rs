@@ -101,7 +101,7 @@ impl Model {
             Step::Read { part, max_bytes } => self.check_read(self.offset(part), max_bytes),
             Step::Truncate { part } => {
                 let at = self.offset(part);
-                let outcome = self.log().truncate_to(at, NOW).unwrap();
+                let outcome = self.log().writer().truncate_to(at, NOW).unwrap();
                 self.log_start = self.log_start.min(outcome.log_end_offset);
                 if outcome.recovery_point_lowered {
                     self.checkpoint = self.log().recovery_point();
@@ -115,7 +115,7 @@ impl Model {
                 self.log().flush_now().unwrap();
                 self.checkpoint = self.log().recovery_point();
             }
-            Step::Roll => self.log().roll(NOW).unwrap(),
+            Step::Roll => self.log().writer().roll(NOW).unwrap(),
             Step::Restart { clean } => {
                 let mut log = self.log.take().unwrap();
                 if clean {
@@ -135,7 +135,7 @@ impl Model {
             }
             Step::DeleteRecords { part } => {
                 let at = self.offset(part);
-                let retired = self.log().advance_log_start(at, NOW).unwrap();
+                let retired = self.log().writer().advance_log_start(at, NOW).unwrap();
                 if let Some(deletion) = retired.deletion {
                     deletion.run().unwrap();
                 }

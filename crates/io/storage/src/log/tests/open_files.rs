@@ -8,7 +8,7 @@ use types::Offset;
 
 use super::fixture::{NOW, batch, fill, open, read_all, small_segments, topic_id, unclean};
 use crate::testing::{MemoryFileSystem, Operation};
-use crate::{BegunAppend, Log, LogError, with_file_budget};
+use crate::{Log, LogError, with_file_budget};
 
 fn logs(disk: &MemoryFileSystem, budget: usize, count: usize) -> Vec<Log> {
     crate::create_dir_durably(disk, Path::new("/data")).unwrap();
@@ -28,11 +28,7 @@ fn logs(disk: &MemoryFileSystem, budget: usize, count: usize) -> Vec<Log> {
 }
 
 fn append(log: &mut Log) -> Result<(), LogError> {
-    let BegunAppend::Pending(pending) = log.begin_append(&[batch(log.log_end_offset().0, 1, 3, 20, 0)], NOW)? else {
-        return Ok(());
-    };
-    let written = pending.write();
-    log.finish_append(pending, written)
+    log.append(&[batch(log.log_end_offset().0, 1, 3, 20, 0)], NOW)
 }
 
 fn open_files(logs: &[Log]) -> usize {
@@ -54,7 +50,7 @@ fn busy_logs_stay_within_the_budget_and_idle_logs_close_their_files() {
         assert_eq!(open_files(&logs), 3);
     }
     for log in &mut logs {
-        let _ = log.truncate_to(Offset(57), NOW).unwrap();
+        let _ = log.writer().truncate_to(Offset(57), NOW).unwrap();
         append(log).unwrap();
         assert_eq!(read_all(log, Offset(0), 500).len(), 20);
         log.release_idle();
@@ -96,13 +92,17 @@ fn a_truncation_without_descriptors_is_refused_and_can_be_repeated() {
     fill(&mut log, 20, 1);
     disk.fail(Operation::Open, "", ErrorKind::OutOfMemory);
     assert!(
-        log.truncate_fully_and_start_at(Offset(99), NOW)
+        log.writer()
+            .truncate_fully_and_start_at(Offset(99), NOW)
             .unwrap_err()
             .is_passing()
     );
     disk.heal();
     assert_eq!(
-        log.truncate_fully_and_start_at(Offset(99), NOW).unwrap().log_end_offset,
+        log.writer()
+            .truncate_fully_and_start_at(Offset(99), NOW)
+            .unwrap()
+            .log_end_offset,
         Offset(99)
     );
 }

@@ -137,7 +137,7 @@ fn offsets_are_found_by_time() {
         log.time_lookup().find_largest().unwrap(),
         Some((TimestampMs(1172), Offset(119)))
     );
-    let _ = log.advance_log_start(Offset(50), NOW).unwrap();
+    let _ = log.writer().advance_log_start(Offset(50), NOW).unwrap();
     assert_eq!(
         log.time_lookup().find(TimestampMs(0)).unwrap(),
         Some((TimestampMs(482), Offset(50)))

@@ -15,13 +15,15 @@ use crate::{FileSystem, Log, OpenInput};
 const COPY: &str = "/other/topic-0.future";
 const PLACE: &str = "/other/topic-0";
 
-fn begin(disk: &MemoryFileSystem, log: &Log) -> LogCopy {
+fn begin(disk: &MemoryFileSystem, log: &mut Log) -> LogCopy {
     crate::create_dir_durably(disk, Path::new("/other")).unwrap();
-    log.begin_copy(Arc::new(disk.clone()), PathBuf::from(COPY)).unwrap()
+    log.writer()
+        .begin_copy(Arc::new(disk.clone()), PathBuf::from(COPY))
+        .unwrap()
 }
 
 fn finish(disk: &MemoryFileSystem, log: &mut Log, mut copy: LogCopy) {
-    log.write_derived().unwrap();
+    log.writer().write_derived().unwrap();
     copy.finish(&log.content()).unwrap();
     disk.rename(Path::new(COPY), Path::new(PLACE)).unwrap();
     disk.sync_dir(Path::new("/other")).unwrap();
@@ -39,7 +41,7 @@ fn appends_during_the_copy_are_copied_and_later_ones_go_to_the_copy() {
     let disk = MemoryFileSystem::new();
     let mut log = open(&disk, &small_segments(), clean());
     let mut all = fill(&mut log, 20, 1);
-    let mut copy = begin(&disk, &log);
+    let mut copy = begin(&disk, &mut log);
     let mut rounds = 0;
     loop {
         let (_, left) = copy.copy(&log.content(), 700).unwrap();
@@ -75,7 +77,7 @@ fn a_power_cut_after_the_move_loses_no_moved_batch() {
     // Neither these batches nor the newest epoch are synced.
     let mut all = fill(&mut log, 9, 1);
     all.extend(fill(&mut log, 3, 7));
-    let copy = begin(&disk, &log);
+    let copy = begin(&disk, &mut log);
     finish(&disk, &mut log, copy);
     let (epochs, end) = (log.epochs().to_vec(), log.log_end_offset());
     fill(&mut log, 3, 7);
@@ -91,7 +93,7 @@ fn an_abandoned_copy_leaves_no_file() {
     let disk = MemoryFileSystem::new();
     let mut log = open(&disk, &small_segments(), clean());
     let all = fill(&mut log, 20, 1);
-    let mut copy = begin(&disk, &log);
+    let mut copy = begin(&disk, &mut log);
     let (copied, left) = copy.copy(&log.content(), 900).unwrap();
     assert!(copied <= 900 && left > 0);
     assert_eq!(copy.copied_bytes(), copied);
@@ -126,7 +128,7 @@ proptest! {
         let disk = MemoryFileSystem::new();
         let mut log = open(&disk, &small_segments(), clean());
         fill(&mut log, 10, 1);
-        let mut copy = begin(&disk, &log);
+        let mut copy = begin(&disk, &mut log);
         let mut epoch = 1;
         for step in steps {
             let (start, end) = (log.log_start_offset().0, log.log_end_offset().0);
@@ -134,14 +136,14 @@ proptest! {
             match step {
                 Meanwhile::Append(count) => drop(fill(&mut log, count, epoch)),
                 Meanwhile::Truncate(part) => {
-                    let outcome = log.truncate_to(at(part), NOW).unwrap();
+                    let outcome = log.writer().truncate_to(at(part), NOW).unwrap();
                     if let Some(deletion) = outcome.deletion {
                         deletion.run().unwrap();
                     }
                     epoch += 1;
                 }
                 Meanwhile::Retain(part) => {
-                    let retired = log.advance_log_start(at(part), NOW).unwrap();
+                    let retired = log.writer().advance_log_start(at(part), NOW).unwrap();
                     if let Some(deletion) = retired.deletion {
                         deletion.run().unwrap();
                     }

@@ -17,7 +17,7 @@ fn a_truncated_log_takes_appends() {
         let mut batches = fill(&mut log, 10, 1);
         batches.extend(fill(&mut log, 10, 2));
         log.flush_now().unwrap();
-        let outcome = log.truncate_to(Offset(cut), NOW).unwrap();
+        let outcome = log.writer().truncate_to(Offset(cut), NOW).unwrap();
         let end = cut / 3 * 3;
         assert_eq!(
             (outcome.log_end_offset, log.log_end_offset()),
@@ -48,7 +48,7 @@ fn a_log_that_starts_over_is_empty() {
     let disk = MemoryFileSystem::new();
     let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
     fill(&mut log, 20, 1);
-    let outcome = log.truncate_fully_and_start_at(Offset(500), NOW).unwrap();
+    let outcome = log.writer().truncate_fully_and_start_at(Offset(500), NOW).unwrap();
     outcome.deletion.unwrap().run().unwrap();
     assert_eq!(
         (log.log_start_offset(), log.log_end_offset(), log.latest_epoch()),
@@ -75,7 +75,7 @@ fn a_follower_removes_an_epoch_without_records() {
     let last = log.latest_epoch();
     log.assign_epoch_start(LeaderEpoch(8), end);
     assert_eq!(log.latest_epoch(), Some(LeaderEpoch(8)));
-    let _ = log.truncate_to(end, NOW).unwrap();
+    let _ = log.writer().truncate_to(end, NOW).unwrap();
     assert_eq!(log.latest_epoch(), last);
     assert_eq!(log.log_end_offset(), end);
 }
@@ -132,14 +132,14 @@ fn deleted_records_are_out_of_range_at_once_and_after_a_restart() {
     let disk = MemoryFileSystem::new();
     let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
     fill(&mut log, 40, 1);
-    let retired = log.advance_log_start(Offset(61), NOW).unwrap();
+    let retired = log.writer().advance_log_start(Offset(61), NOW).unwrap();
     assert!(retired.segments > 0);
     assert!(matches!(
         log.read(request(60, 1)),
         Err(LogError::OffsetOutOfRange { .. })
     ));
     assert_eq!(log.read(request(61, 1)).unwrap().base_offset, Offset(60));
-    assert!(log.advance_log_start(Offset(121), NOW).is_err());
+    assert!(log.writer().advance_log_start(Offset(121), NOW).is_err());
     let input = crate::OpenInput {
         log_start_offset: Offset(61),
         ..unclean(Offset(0))
@@ -156,6 +156,7 @@ impl Log {
         now: TimestampMs,
         high_watermark: Offset,
     ) -> Result<Retired, LogError> {
-        self.delete_retired_at(self.retention_point(now, high_watermark), now)
+        let point = self.retention_point(now, high_watermark);
+        self.writer().delete_retired_at(point, now)
     }
 }

@@ -158,7 +158,7 @@ fn producers_and_aborted_transactions_survive_restarts() {
         assert_eq!(log.producers().first_undecided_offset(), Some(Offset(36)));
     }
     let mut log = open(&disk, &small_segments(), unclean(recovery_point));
-    let _ = log.truncate_to(Offset(20), NOW).unwrap();
+    let _ = log.writer().truncate_to(Offset(20), NOW).unwrap();
     assert_eq!(log.producers().first_undecided_offset(), Some(Offset(18)));
     assert_eq!(log.aborted_transactions(Offset(0), Offset(100)), aborted[..3]);
     log.close_clean().unwrap();

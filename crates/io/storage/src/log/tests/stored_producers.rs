@@ -38,14 +38,14 @@ fn store(log: &mut Log, count: usize) {
     if let Some(task) = log.store_task(count, NOW, 0) {
         let stored = task.run().unwrap();
         log.on_producers_stored(stored);
-        log.write_producer_snapshot().unwrap();
+        log.writer().write_producer_snapshot().unwrap();
     }
 }
 
 fn merge(log: &mut Log, expired_until: TimestampMs) {
     while let Some(plan) = log.plan_producers_merge() {
         let merged = plan.open().unwrap().run(expired_until);
-        log.install_merged_producers(merged).unwrap();
+        log.writer().install_merged_producers(merged).unwrap();
     }
 }
 
@@ -126,7 +126,8 @@ proptest! {
                     log.on_high_watermark(committed);
                 }
                 Step::Truncate(count) => {
-                    let outcome = log.truncate_to(log.log_end_offset().plus(-count).max(committed), NOW).unwrap();
+                    let offset = log.log_end_offset().plus(-count).max(committed);
+ let outcome = log.writer().truncate_to(offset, NOW).unwrap();
                     outcome.deletion.into_iter().for_each(|deletion| deletion.run().unwrap());
                 }
                 Step::PowerCut(seed) => {
@@ -154,13 +155,13 @@ proptest! {
 #[test]
 fn stored_producers_outlast_their_segments_and_a_move() {
     let (disk, mut log) = stored(&small_segments());
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     log.flush_now().unwrap();
-    drop(log.advance_log_start(Offset(30), NOW).unwrap());
-    drop(log.delete_below_start(NOW).unwrap());
+    drop(log.writer().advance_log_start(Offset(30), NOW).unwrap());
+    drop(log.writer().delete_below_start(NOW).unwrap());
     let place = Path::new("/other/topic-0");
-    let mut copy = log.begin_copy(Arc::new(disk.clone()), place.into()).unwrap();
-    log.write_derived().unwrap();
+    let mut copy = log.writer().begin_copy(Arc::new(disk.clone()), place.into()).unwrap();
+    log.writer().write_derived().unwrap();
     copy.finish(&log.content()).unwrap();
     let mut log = Log::open(Arc::new(disk), place, topic_id(), small_segments(), clean()).unwrap();
     assert_eq!((log.size_bytes(), log.producers().len()), (0, 0));
@@ -187,9 +188,9 @@ fn files_stay_few_and_expire() {
         assert!(files(&disk).len() <= 7);
     }
     assert_eq!(log.recall_task(ProducerId(3)).unwrap().run(NOW).unwrap(), None);
-    log.expire_stored_producers(NOW.plus_ms(-1)).unwrap();
+    log.writer().expire_stored_producers(NOW.plus_ms(-1)).unwrap();
     assert!((0..130).all(|id| is_retry(&mut log, id, 0)));
-    log.expire_stored_producers(NOW).unwrap();
+    log.writer().expire_stored_producers(NOW).unwrap();
     assert!(files(&disk).is_empty());
 }
 
@@ -200,8 +201,8 @@ fn a_merge_is_dropped_after_a_truncation() {
     log.on_high_watermark(log.log_end_offset());
     store(&mut log, 30);
     let merged = log.plan_producers_merge().unwrap().open().unwrap().run(NEVER);
-    drop(log.truncate_to(Offset(59), NOW).unwrap());
-    log.install_merged_producers(merged).unwrap();
+    drop(log.writer().truncate_to(Offset(59), NOW).unwrap());
+    log.writer().install_merged_producers(merged).unwrap();
     assert_eq!(files(&disk).len(), 2);
     assert!(is_retry(&mut log, 58, 0) && !is_retry(&mut log, 59, 0));
 }
@@ -218,7 +219,7 @@ fn a_damaged_file_is_replaced_by_a_replay() {
         if !is_in_header {
             let error = log.recall_task(ProducerId(0)).unwrap().run(NEVER).unwrap_err();
             assert!(error.needs_producer_replay());
-            log.replay_all_producers(NOW).unwrap();
+            log.writer().replay_all_producers(NOW).unwrap();
         }
         assert!(files(&disk).is_empty());
         assert!((0..30).all(|id| is_retry(&mut log, id, 0)));
@@ -238,7 +239,7 @@ fn a_full_disk_leaves_the_producers_in_memory() {
 #[test]
 fn compaction_keeps_the_last_batches_for_a_new_replica() {
     let (_, mut log) = stored(&config());
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     log.flush_now().unwrap();
     compact(&mut log);
     assert_eq!(read_all(&log, Offset::ZERO, 4000).len(), 30);
@@ -275,7 +276,7 @@ fn copy_producers(leader: &Log, follower: &mut Log, pages: usize) {
         };
         let page = leader.page_task(first).run(NEVER).unwrap();
         follower.adopt_producers(&page.snapshot, NOW);
-        follower.on_producers_adopted(page.next).unwrap();
+        follower.writer().on_producers_adopted(page.next).unwrap();
     }
 }
 
@@ -287,10 +288,10 @@ fn a_log_that_starts_anew_gets_all_producers_despite_restarts() {
     (40..60).for_each(|id| write(&mut leader, id, 0));
     let (disk, start) = (MemoryFileSystem::new(), leader.log_end_offset());
     let mut log = open(&disk, &config, unclean(Offset::ZERO));
-    drop(log.truncate_fully_and_start_at(start, NOW).unwrap());
+    drop(log.writer().truncate_fully_and_start_at(start, NOW).unwrap());
     copy_producers(&leader, &mut log, 2);
     store(&mut log, 5);
-    log.write_producer_snapshot().unwrap();
+    log.writer().write_producer_snapshot().unwrap();
     drop(log);
     let mut log = open(&disk, &config, clean());
     assert_eq!(log.lacks_producers_from(), Some(ProducerId(0)));
@@ -310,14 +311,14 @@ fn the_producers_of_deleted_segments_survive_a_power_cut() {
         let (disk, config) = (MemoryFileSystem::new(), small_segments());
         let mut log = open(&disk, &config, unclean(Offset::ZERO));
         write(&mut log, 1, 0);
-        log.roll(NOW).unwrap();
+        log.writer().roll(NOW).unwrap();
         for sequence in 0..later_segments {
             write(&mut log, 2, sequence);
-            log.roll(NOW).unwrap();
+            log.writer().roll(NOW).unwrap();
             log.on_high_watermark(log.log_end_offset());
             log.flush_now().unwrap();
         }
-        let deletion = log.advance_log_start(Offset(1), NOW).unwrap().deletion;
+        let deletion = log.writer().advance_log_start(Offset(1), NOW).unwrap().deletion;
         deletion.unwrap().run().unwrap();
         // Otherwise the segment could return without its unsynced record, and the retry would be no duplicate.
         Path::new(DIRECTORY)

@@ -76,12 +76,13 @@ fn a_start_reads_no_file_and_later_writes_the_same_files_as_the_old_process() {
 fn no_summary_outlasts_a_change_of_its_log() {
     let changes: [fn(&mut Log, &MemoryFileSystem); 6] = [
         |log, _| drop(fill(log, 1, 2)),
-        |log, _| log.roll(NOW).unwrap(),
+        |log, _| log.writer().roll(NOW).unwrap(),
         |log, _| {
-            let _ = log.truncate_to(log.log_end_offset().plus(-3), NOW).unwrap();
+            let offset = log.log_end_offset().plus(-3);
+            let _ = log.writer().truncate_to(offset, NOW).unwrap();
             fill(log, 1, 3);
         },
-        |log, _| drop(log.advance_log_start(Offset(40), NOW).unwrap()),
+        |log, _| drop(log.writer().advance_log_start(Offset(40), NOW).unwrap()),
         |log, disk| disk.remove_file(&log.files.path(Offset::ZERO, "log")).unwrap(),
         |log, disk| {
             let first = disk.open(&log.files.path(Offset::ZERO, "log"), OpenMode::READ_WRITE);
@@ -120,7 +121,7 @@ fn the_scrub_repairs_a_topic_id_that_a_summary_hides() {
     let mut log = idle_log(&disk, 4);
     let file = disk.open(&directory.join("partition.metadata"), OpenMode::READ_WRITE);
     file.unwrap().write_all_at(b"B", 25).unwrap();
-    log.restore_topic_id().unwrap();
+    log.writer().restore_topic_id().unwrap();
     assert_eq!(crate::log::read_topic_id(&disk, directory).unwrap(), Some(topic_id()));
 }
 

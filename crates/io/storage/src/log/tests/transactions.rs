@@ -201,7 +201,7 @@ fn power_cuts_and_truncations_neither_lose_nor_invent_an_abort() {
             }
             if round % 2 == 0 {
                 entries.truncate(entries.len() - 6);
-                let _ = log.truncate_to(Offset(entries.len() as i64), NOW).unwrap();
+                let _ = log.writer().truncate_to(Offset(entries.len() as i64), NOW).unwrap();
             }
             write(&mut log, &more[8..]);
             entries.extend(&more[8..]);
@@ -232,7 +232,7 @@ fn an_abort_costs_one_write_and_survives_an_index_without_room() {
         assert_eq!(disk.calls_made(), before + 1);
         write(&mut log, &entries[2..]);
         assert!(log.flush_now().unwrap_err().is_full());
-        let _ = log.truncate_to(Offset(2), NOW).unwrap();
+        let _ = log.writer().truncate_to(Offset(2), NOW).unwrap();
         disk.heal();
         log.flush_now().unwrap();
         disk.power_cut(seed);
@@ -276,7 +276,7 @@ fn compacted_aborted_records_are_not_read_from_the_tail() {
     config.tail_cache_bytes = 10_000;
     let mut log = open(&MemoryFileSystem::new(), &config, unclean(Offset(0)));
     write(&mut log, &entries);
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     log.flush_now().unwrap();
     assert!(log.tail.size_bytes() > 0);
     for number in 0..2 {
@@ -298,7 +298,7 @@ fn a_marker_outlives_its_records_its_horizon_lagging_replicas_and_its_producer()
         Commit(1),
     ];
     let (_, mut log) = written(&entries);
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     log.flush_now().unwrap();
     let after = |log: &mut Log, number, all_in_sync| -> Vec<i64> {
         compact(log, number, all_in_sync).unwrap();
@@ -319,12 +319,12 @@ fn a_marker_outlives_its_records_its_horizon_lagging_replicas_and_its_producer()
 #[test]
 fn deletion_passes_an_open_transaction_and_a_deleted_marker_still_ends_its_own() {
     let (disk, mut log) = written(&[Put(1, 1)]);
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     log.flush_now().unwrap();
     write(&mut log, &[Commit(1), Put(2, 1)]);
-    log.roll(NOW).unwrap();
+    log.writer().roll(NOW).unwrap();
     write(&mut log, &[Put(2, 2)]);
-    let _ = log.advance_log_start(Offset(3), NOW).unwrap();
+    let _ = log.writer().advance_log_start(Offset(3), NOW).unwrap();
     log.producers_mut().expire(NOW, 0);
     assert_eq!(log.last_stable_offset(Offset(4)), Offset(3));
     write(&mut log, &[Abort(2)]);

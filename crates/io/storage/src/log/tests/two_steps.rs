@@ -9,15 +9,13 @@ use types::{Offset, TimestampMs};
 
 use super::fixture::{NOW, batch, clean, fill, open, read_all, request, small_segments, unclean};
 use crate::testing::{MemoryFileSystem, Operation};
-use crate::{BegunAppend, CachedRead, Log, LogConfig, PendingAppend, PreparedRead};
+use crate::{CachedRead, Log, LogConfig, PendingAppend, PreparedRead};
 
 fn begin(log: &mut Log, epoch: i32) -> (Bytes, PendingAppend) {
     let base = log.log_end_offset().0;
     let bytes = batch(base, epoch, 3, 20, base * 10);
-    match log.begin_append(std::slice::from_ref(&bytes), NOW).unwrap() {
-        BegunAppend::Pending(pending) => (bytes, pending),
-        BegunAppend::Done => panic!("the append is already finished"),
-    }
+    let pending = log.writer().begin_append(std::slice::from_ref(&bytes), NOW).unwrap();
+    (bytes, pending.unwrap())
 }
 
 #[test]
@@ -30,7 +28,7 @@ fn an_append_is_invisible_until_it_is_finished() {
     assert_eq!(read_all(&log, Offset(0), 5000), batches);
     log.flush_now().unwrap();
     assert_eq!(log.recovery_point(), Offset(6), "a sync covers finished appends only");
-    log.finish_append(pending, Ok(())).unwrap();
+    log.writer().finish_append(pending, Ok(())).unwrap();
     assert_eq!(log.log_end_offset(), Offset(9));
     batches.push(bytes);
     assert_eq!(read_all(&log, Offset(0), 5000), batches);
@@ -43,7 +41,7 @@ fn an_abandoned_append_changes_nothing() {
     let mut batches = fill(&mut log, 2, 1);
     let (_, pending) = begin(&mut log, 1);
     pending.write().unwrap();
-    log.abandon_append(pending).unwrap();
+    log.writer().abandon_append(pending).unwrap();
     batches.extend(fill(&mut log, 1, 2));
     assert_eq!(read_all(&log, Offset(0), 5000), batches);
     drop(log);
@@ -78,13 +76,18 @@ fn a_failed_write_poisons_and_lack_of_room_does_not() {
     disk.set_capacity(Some(disk.size_bytes() + 10));
     let (_, pending) = begin(&mut log, 1);
     let written = pending.write();
-    assert!(log.finish_append(pending, written).unwrap_err().is_full());
+    assert!(log.writer().finish_append(pending, written).unwrap_err().is_full());
     disk.set_capacity(None);
     batches.extend(fill(&mut log, 1, 1));
     let (_, pending) = begin(&mut log, 1);
     disk.fail(Operation::Write, ".log", std::io::ErrorKind::Other);
     let written = pending.write();
-    assert!(log.finish_append(pending, written).unwrap_err().is_storage_fault());
+    assert!(
+        log.writer()
+            .finish_append(pending, written)
+            .unwrap_err()
+            .is_storage_fault()
+    );
     disk.heal();
     assert!(log.is_poisoned());
     assert_eq!(read_all(&log, Offset(0), 5000), batches);
@@ -104,7 +107,7 @@ fn an_index_that_cannot_be_opened_refuses_no_batch() {
     for _ in 0..200 {
         let (bytes, pending) = begin(&mut log, 1);
         let written = pending.write();
-        log.finish_append(pending, written).unwrap();
+        log.writer().finish_append(pending, written).unwrap();
         batches.push(bytes);
     }
     disk.heal();
