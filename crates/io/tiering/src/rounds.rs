@@ -40,7 +40,7 @@ impl Tier {
         partitions
     }
 
-    /// The replicas of tiered partitions. It takes no partition's lock, which a hanging disk may hold.
+    /// The replicas of tiered partitions. It takes no partition's lock.
     pub(super) fn tiered_replicas(&self) -> Vec<Arc<Partition>> {
         let image = self.image();
         self.replicas_that(|partition| {

@@ -142,10 +142,8 @@ impl Committer {
         for request in requests {
             if request.is_urgent
                 && let Some(partition) = self.replicas.partition(request.id)
-                && !partition.try_count_synced_end()
             {
-                let pool = self.replicas.pool_of(self.directory).clone();
-                tokio::spawn(async move { pool.run(move || partition.count_synced_end()).await });
+                partition.count_synced_end();
             }
             if request.tail.is_bypassing() {
                 self.sync(request);

@@ -340,9 +340,7 @@ impl ReplicaManager {
     /// Lets the leaders check their ISR, and the followers their progress.
     pub(super) async fn check_lag(&self) {
         for id in self.shared.activity.busy() {
-            if let Some(partition) = self.partition(id)
-                && partition.is_responsive().await
-            {
+            if let Some(partition) = self.partition(id) {
                 partition.tick();
                 partition.check_progress();
             }

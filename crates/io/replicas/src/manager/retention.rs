@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::ReplicaManager;
 use super::maintenance::SYNC_ROUND;
 
-/// The pause between two steps of a large deletion, in which appends and reads have the partition's lock.
+/// The pause between two steps of a large deletion, in which appends have the writer lock.
 const STEP_PAUSE: Duration = Duration::from_millis(20);
 
 /// Applies retention to the replicas of one data directory, once in each `period`.
@@ -28,7 +28,7 @@ pub(super) async fn check_retention(replicas: Arc<ReplicaManager>, directory: us
         }
         let (partitions, failures) = (replicas.partitions_in(directory), Arc::clone(&failures));
         let apply = move || {
-            // On a stalled disk, the deletion would hold the partition's lock.
+            // On a stalled disk, the deletion would hold up the appends for longer.
             for partition in partitions.iter().filter(|it| !it.health().is_stalled()) {
                 if let Err(error) = partition.apply_retention()
                     && failures.is_due()

@@ -184,7 +184,7 @@ impl MetadataPublisher {
         let due = next_to_report(waiting.collect(), &mut self.last_reported.lock());
         let report = |id: TopicIdPartition| {
             if let Some(partition) = self.replicas.partition(id) {
-                return partition.try_log_report();
+                return partition.log_report();
             }
             let is_held = image.partition(id)?.awaits_log_of(self.shared.local);
             (is_held && self.replicas.state_of(id) == ReplicaState::Lost).then(|| ReplicaLogEnd {

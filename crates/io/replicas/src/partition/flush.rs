@@ -11,7 +11,6 @@ use types::Offset;
 use super::LogOffsets;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
-use super::writer::WAIT_IN_PLACE;
 
 /// With a journal, every record is committed within this time. Without one, the periodic sync takes up to 40 s.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -80,12 +79,6 @@ impl Partition {
     pub(crate) fn count_synced_end(&self) {
         let wakes = self.lock().on_synced();
         self.run(wakes);
-    }
-
-    /// Like [`Self::count_synced_end`]. Returns false instead of waiting for a lock that is held during disk work.
-    pub(crate) fn try_count_synced_end(&self) -> bool {
-        let wakes = self.try_lock_for(WAIT_IN_PLACE).map(|mut state| state.on_synced());
-        wakes.map(|wakes| self.run(wakes)).is_some()
     }
 
     /// Stops all file access in the partition's directory, which is about to be renamed. The replica is already out of

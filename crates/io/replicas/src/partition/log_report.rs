@@ -1,7 +1,5 @@
 //! What a replica tells the controller about its log, while its partition has no leader.
 
-use std::time::Duration;
-
 use metadata::control::REPORTED_EPOCHS;
 use metadata::proto::{LogDetails, LogEpoch, ReplicaLogEnd};
 use types::{LeaderEpoch, Offset};
@@ -9,11 +7,9 @@ use types::{LeaderEpoch, Offset};
 use super::partition::Partition;
 
 impl Partition {
-    /// `None` if the log is busy, because a heartbeat must not wait for a disk.
-    ///
     /// A replica that promises synced records reports only a synced log. As the next leader, it stands for all of them.
-    pub(crate) fn try_log_report(&self) -> Option<ReplicaLogEnd> {
-        let state = self.try_lock_for(Duration::ZERO)?;
+    pub(crate) fn log_report(&self) -> Option<ReplicaLogEnd> {
+        let state = self.lock();
         let log = &state.log;
         // A full disk may be unable to sync. Its partitions still need a leader, for reads and deletions.
         if state.acknowledgeable_end() < log.log_end_offset() && !state.health.is_full() {

@@ -2,7 +2,7 @@
 //!
 //! The rules (ISR, high watermark, epochs) are pure functions in `logic/partition`. This folder takes the partition's
 //! lock, calls them, and writes the log. After unlocking, it wakes the requests and replication streams that the change
-//! affects. No await happens under the lock, and the bytes of an append are written without it (`writer`).
+//! affects. No await and no call to the disk happens under the lock (`writer`).
 //!
 //! `leader_side` serves followers, `follower_side` writes what the leader sends. `append` and `read` serve clients.
 

@@ -6,7 +6,6 @@
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use logging::Reminder;
@@ -33,7 +32,6 @@ use super::stall::StallMark;
 use super::tiered::TierState;
 use super::truncation::Lowerings;
 use super::wakes::{Waiter, Wakes};
-use super::writer::{WAIT_IN_PLACE, handed_over};
 use crate::broker_shared::BrokerShared;
 use crate::metrics::{ReplicaMetrics, TopicTraffic};
 
@@ -320,14 +318,9 @@ impl Partition {
         Arc::clone(&self.shared.metrics)
     }
 
+    /// Takes the partition's lock. Any thread may, because no holder waits for a disk (WRITER-1).
     pub(super) fn lock(&self) -> StateGuard<'_> {
-        // A roll or a truncation holds the lock while it waits for the disk (WRITER-3).
-        let state = self.state.try_lock_for(WAIT_IN_PLACE);
-        StateGuard::new(state.unwrap_or_else(|| handed_over(|| self.state.lock())), self)
-    }
-
-    pub(super) fn try_lock_for(&self, wait: Duration) -> Option<StateGuard<'_>> {
-        Some(StateGuard::new(self.state.try_lock_for(wait)?, self))
+        StateGuard::new(self.state.lock(), self)
     }
 
     /// Offsets and role.
@@ -344,8 +337,8 @@ impl Partition {
         }
     }
 
-    /// The replica's offsets and role for metrics. They are read without the partition's lock, because a write to a
-    /// hanging disk may hold that lock.
+    /// The replica's offsets and role for metrics. They are read without the partition's lock, so that a scrape
+    /// delays no request.
     pub fn gauges(&self) -> ReplicaGauges {
         self.gauges.load()
     }

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::partition::Partition;
-use super::writer::{WAIT_IN_PLACE, handed_over};
+use super::writer::handed_over;
 
 /// A read waits at most this long, so that a series of prefetches can't stop the readers.
 const READ_DELAY_MAX: Duration = Duration::from_secs(1);
@@ -74,8 +74,8 @@ impl Prefetch {
         }
         let prefetch = || {
             for partition in partitions.values() {
-                let state = partition.try_lock_for(WAIT_IN_PLACE);
-                if let Some(page) = state.and_then(|state| state.log.last_page()) {
+                let page = partition.lock().log.last_page();
+                if let Some(page) = page {
                     page.prefetch();
                 }
             }

@@ -99,9 +99,6 @@ impl Partition {
     /// # Errors
     /// See [`ReadError`].
     pub async fn read(&self, request: &ReadRequest, pool: &BlockingPool) -> Result<ReadResult, ReadError> {
-        if self.is_stuck() {
-            return Err(ReadRefusal::NotLeader.into());
-        }
         loop {
             let ((mut result, read), aborted_version) = {
                 let state = self.lock();

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use partition::{FollowerState, IsrChange, LeaderState, LeadershipStart};
 use types::{BrokerId, LeaderEpoch, Offset};
@@ -14,9 +13,6 @@ use super::gauges::StateGuard;
 use super::partition::{Partition, Role, State};
 use super::progress::FollowProgress;
 use super::wakes::Wakes;
-
-/// How long `give_up` waits for the partition's lock before it assumes that a hanging write holds the lock.
-const GIVE_UP_WAIT: Duration = Duration::from_millis(50);
 
 /// A replica's role after new metadata of its partition was applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -228,15 +224,12 @@ impl Partition {
         self.run(wakes);
     }
 
-    /// Stops this replica from leading or following, because its log directory failed. If a hanging write holds the
-    /// lock, waiting requests aren't answered and end at their own deadlines.
+    /// Stops this replica from leading or following, because its log directory failed.
     pub fn give_up(&self) {
         self.given_up.store(true, Ordering::Release);
+        let wakes = self.lock().retire();
         self.log_starts.notify_waiters();
-        let wakes = self.try_lock_for(GIVE_UP_WAIT).map(|mut state| state.retire());
-        if let Some(wakes) = wakes {
-            self.run(wakes);
-        }
+        self.run(wakes);
     }
 
     /// Applies a changed topic configuration.

@@ -30,9 +30,9 @@ use super::partition::{Partition, State};
 use crate::blocking::CORES;
 use crate::write_gate::{Appender, WriteGate};
 
-/// A thread waits this long for a lock before it hands its tasks to another thread. The holder has usually only lost its
+/// A thread waits this long for the writer lock before it hands its tasks to another thread. The holder has usually only lost its
 /// core, and another thread would make that worse.
-pub(super) const WAIT_IN_PLACE: Duration = Duration::from_millis(5);
+const WAIT_IN_PLACE: Duration = Duration::from_millis(5);
 /// How often a wait for the writer lock checks whether the directory is offline.
 const PATIENCE: Duration = Duration::from_millis(100);
 /// Maximum number of async runtime threads that may be blocked in log writes at once. The runtime must have more
@@ -118,22 +118,6 @@ impl Partition {
     /// Whether [`Self::disk_ready`] is certain to return at once.
     pub(crate) fn is_disk_ready(&self) -> bool {
         self.gate().is_open(&self.health.load())
-    }
-
-    /// Whether a call to a stalled disk holds the partition's lock. It doesn't wait for a disk.
-    pub(crate) fn is_stuck(&self) -> bool {
-        self.health.load().is_stalled() && self.try_lock_for(WAIT_IN_PLACE).is_none()
-    }
-
-    /// Waits until the partition's lock is free. Returns false if the directory stalls or fails first.
-    pub(crate) async fn is_responsive(&self) -> bool {
-        while self.try_lock_for(WAIT_IN_PLACE).is_none() {
-            if self.health.load().is_stalled() || self.is_lost() {
-                return false;
-            }
-            sleep(PATIENCE).await;
-        }
-        true
     }
 
     /// Whether the metadata names this broker as the leader. It takes no lock.

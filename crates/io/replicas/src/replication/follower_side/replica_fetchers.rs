@@ -56,7 +56,7 @@ impl FetcherShared {
         replicas.unless_offline(directory, running).await
     }
 
-    /// Syncs a log before its truncation, if the disk is behind. The truncation's own sync holds the partition's lock.
+    /// Syncs a log before its truncation, if the disk is behind. The truncation's own sync holds the writer lock.
     pub(super) async fn sync_backlog(&self, partition: &Arc<Partition>) {
         let health = partition.health();
         while health.is_stalled() && !health.is_offline() {
