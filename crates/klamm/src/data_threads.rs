@@ -13,10 +13,12 @@
 //! * CREW-2: if the active workers are busy or blocked, suspended ones are resumed. That takes at most 0.1 s if the
 //!   process is under load, and 0.4 s if it was idle.
 //! * CREW-3: the active workers can run every task, including those that were queued on a suspended worker.
-//! * CREW-4: if a task wakes another one and then blocks its worker, a different worker runs the woken task.
 
 use std::io;
+use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::task::{Context, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
@@ -144,7 +146,7 @@ impl Workers {
                 // tokio may have queued a task that only this worker can run, and suspending the worker would stall
                 // that task. `block_in_place` makes the task available to the other workers (CREW-3).
                 tokio::task::block_in_place(|| {});
-                if self.is_worker() {
+                if is_worker() {
                     self.suspend_current();
                     break;
                 }
@@ -153,20 +155,6 @@ impl Workers {
                 tokio::task::yield_now().await;
             }
         }
-    }
-
-    /// Whether the current thread is a worker of the runtime.
-    #[cfg(tokio_unstable)]
-    fn is_worker(&self) -> bool {
-        let current = Some(thread::current().id());
-        (0..self.count).any(|worker| self.metrics.worker_thread_id(worker) == current)
-    }
-
-    /// Assumes that the current thread is a worker, because checking that needs tokio's unstable API. If the assumption
-    /// is wrong, another thread is blocked instead of a worker, and one extra worker stays active.
-    #[cfg(not(tokio_unstable))]
-    fn is_worker(&self) -> bool {
-        true
     }
 
     /// For each worker, how often it has parked or unparked. The count is odd while the worker is parked.
@@ -213,14 +201,26 @@ impl Workers {
     }
 }
 
+/// Whether the current thread is a worker of the runtime. Only a worker defers the wake-up of a task that yields.
+fn is_worker() -> bool {
+    struct IsWoken(AtomicBool);
+
+    impl Wake for IsWoken {
+        fn wake(self: Arc<Self>) {
+            self.0.store(true, Ordering::Relaxed);
+        }
+    }
+
+    let is_woken = Arc::new(IsWoken(AtomicBool::new(false)));
+    let waker = Waker::from(Arc::clone(&is_woken));
+    let _ = pin!(tokio::task::yield_now()).poll(&mut Context::from_waker(&waker));
+    !is_woken.0.load(Ordering::Relaxed)
+}
+
 /// A builder for the data plane's runtime.
 pub(crate) fn builder(workers: usize) -> Builder {
     let mut builder = Builder::new_multi_thread();
     builder.enable_all().worker_threads(workers).thread_name("data");
-    // By default, the task that was woken last waits in a slot that only its worker reads. The first write to a stalled
-    // disk blocks a worker, and would hold up that task for the whole stall, whichever client or disk it serves (CREW-4).
-    #[cfg(tokio_unstable)]
-    builder.disable_lifo_slot();
     builder
 }
 

@@ -1,4 +1,4 @@
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::sync::mpsc;
 
 use tokio::runtime::Runtime;
@@ -122,16 +122,8 @@ fn a_worker_is_resumed_when_the_active_ones_are_blocked() {
 }
 
 #[test]
-#[cfg(tokio_unstable)]
-fn a_task_runs_although_the_one_that_woke_it_blocks_its_worker() {
+fn a_thread_that_has_handed_over_its_tasks_is_no_worker() {
     let runtime = runtime();
-    let workers = start(runtime.handle()).unwrap();
-    wait_until("one worker is active", || workers.active() == 1);
-    let blocking = runtime.spawn(async {
-        let (answer, answered) = mpsc::channel();
-        tokio::spawn(async move { answer.send(()) });
-        answered.recv_timeout(LONG)
-    });
-    assert_eq!(runtime.block_on(blocking).unwrap(), Ok(()));
-    runtime.shutdown_background();
+    let task = runtime.spawn(async { [is_worker(), tokio::task::block_in_place(is_worker)] });
+    assert_eq!(runtime.block_on(task).unwrap(), [true, false]);
 }

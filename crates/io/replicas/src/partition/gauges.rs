@@ -15,6 +15,7 @@ use storage::{Log, LogLock, LogWriter, NoDiskCalls};
 use types::{Offset, TimestampMs};
 
 use super::partition::{Partition, Role, State};
+use super::writer::share_woken_task;
 
 /// A replica's offsets and role, for metrics. The values are read one by one, so an append may happen between two of
 /// them.
@@ -172,7 +173,10 @@ impl<'a> StateGuard<'a> {
     pub(super) fn unlocked<T>(&mut self, work: impl FnOnce() -> T) -> T {
         self.publish();
         self.no_disk_calls = None;
-        let result = MutexGuard::unlocked(&mut self.state, work);
+        let result = MutexGuard::unlocked(&mut self.state, || {
+            share_woken_task();
+            work()
+        });
         self.no_disk_calls = Some(NoDiskCalls::begin());
         result
     }

@@ -204,3 +204,22 @@ async fn a_directory_is_not_given_up_while_a_write_has_yet_to_open_its_file() {
     assert!(!writer.join().unwrap(), "the replica is retired");
     assert!(!ended_early);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_task_runs_although_the_one_that_woke_it_hangs_in_a_write() {
+    let disk = stored();
+    let lone = LoneReplicas::on_disk(&["a"], &["/data"], Arc::new(disk.clone()), BlockingPool::threads()).await;
+    let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+    disk.stall(SEGMENTS);
+    let (ran, has_run) = std::sync::mpsc::channel();
+    let writer = tokio::spawn(async move {
+        // Otherwise the write would wake the periodic tasks, and one of them would take the slot.
+        partition.lock().is_busy = true;
+        tokio::spawn(async move { ran.send(()) });
+        partition.append(batch(0), Acks::Leader, None).map(drop)
+    });
+    let went_on = has_run.recv_timeout(PATIENCE);
+    disk.resume();
+    writer.await.unwrap().unwrap();
+    assert_eq!(went_on, Ok(()), "WRITER-5");
+}

@@ -13,6 +13,8 @@
 //!
 //! WRITER-4: appends first wait for [`Partition::disk_ready`], which takes no thread. So a slow disk, a writer lock that
 //! is held for long, or a lack of CPU doesn't turn each connection into a thread.
+//!
+//! WRITER-5: a task that a writer has woken doesn't wait for the writer's disk.
 
 use std::sync::LazyLock;
 use std::sync::atomic::Ordering;
@@ -68,6 +70,15 @@ pub(crate) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
         tokio::task::block_in_place(work)
     } else {
         work()
+    }
+}
+
+/// Lets other threads run the task that this one has woken last (WRITER-5). tokio keeps that task in a slot that only
+/// this thread reads. An empty task takes the slot, and so moves it to the queue. Nothing shows that a disk stalls before
+/// the first call hangs.
+pub(super) fn share_woken_task() {
+    if let Some(runtime) = threaded_runtime() {
+        runtime.spawn(async {});
     }
 }
 
