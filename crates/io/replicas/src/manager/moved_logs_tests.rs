@@ -126,7 +126,7 @@ async fn deleted_records_do_not_keep_the_log() {
 async fn skipped_offsets_keep_only_a_log_that_has_their_records() {
     let it = Remaining::with_three_records().await;
     // Lets the background check go idle, so that it doesn't see the copy before the skip.
-    tokio::time::sleep(PAUSE_MIN).await;
+    tokio::time::sleep({ PAUSES }.next_pause()).await;
     it.move_copy(0, 3);
     it.skip_second_record().await;
     let reason = it.check().await;
