@@ -1,10 +1,13 @@
 //! Replaces a replica whose files were deleted while it was writing to them.
 //!
 //! A log accepts no more changes after a failed write, so it can't be repaired in place. But a missing file is no fault of the
-//! disk. The replica steps back, and once no election can choose it, it starts anew and copies the leader's log.
+//! disk. The replica steps back, and once no election can choose it, it starts anew and copies the leader's log (HEAL-3).
 
 use std::sync::Arc;
 
+use types::Offset;
+
+use super::PeerCopies;
 use crate::manager::ReplicaManager;
 use crate::partition::Partition;
 
@@ -18,23 +21,32 @@ impl ReplicaManager {
         if self.on_disk_of(partition, check).await != Some(true) {
             return true;
         }
-        self.step_back(partition, true).await;
         let image = self.shared().image.load_full();
-        match image.partition(id).filter(|known| known.relies_on(local)) {
-            Some(known) if known.isr.iter().any(|member| *member != local) => return false,
-            Some(_) => {
-                tracing::error!(partition = %partition.name(), reason = REASON, hint = "restart the broker",
-                    "the last in-sync replica is offline");
-                self.give_up_replica(partition).await;
-            }
-            None => {
-                tracing::warn!(partition = %partition.name(), reason = REASON, "the replica copies the leader's whole log");
-                // The new replica must follow.
-                self.shared().damage.set_stepping_back(id, false);
-                self.set_replica_aside(partition, REASON).await;
-            }
+        let registration = image.partition(id).filter(|known| known.relies_on(local));
+        if registration.is_some_and(|known| known.isr.iter().all(|member| *member == local)) {
+            // The checkpoints of an offline directory stay as they are. So the next start finds that records are missing, and
+            // doesn't let the partition begin again at offset 0 (UNCLEAN-3).
+            let name = partition.name();
+            let reason = format!("files of {name} were deleted, and it has no other in-sync replica");
+            partition.health().fail(&reason);
+            return true;
         }
+        self.step_back(partition, true).await;
+        // This broker's metadata doesn't show a proposal to add the replica to the ISR.
+        let mut copies = PeerCopies::new(self, id);
+        let Some(leader) = copies.leader() else { return false };
+        let answer = copies.ask(leader, Offset(-1)..Offset(-1), true).await;
+        let epoch = answer.and_then(|answer| answer.uncounted_in_epoch);
+        if epoch.is_none() || epoch != partition.followed_leader().map(|(_, epoch)| epoch.0) {
+            return false;
+        }
+        tracing::warn!(partition = %partition.name(), reason = REASON, "copying the whole log from the leader");
+        self.set_replica_aside(partition, REASON).await;
+        // A new replica that a slow disk delays beyond this point follows when it gets its role.
         self.shared().damage.set_stepping_back(id, false);
+        if let Some(new) = self.partition(id) {
+            self.follow_anew(&new).await;
+        }
         true
     }
 }

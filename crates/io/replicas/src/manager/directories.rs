@@ -78,12 +78,6 @@ impl ReplicaManager {
         self.mark_offline_in(self.table.lock(), Vec::from_iter(ids));
     }
 
-    /// Takes one replica offline until the broker restarts.
-    pub(crate) async fn give_up_replica(&self, partition: &Arc<Partition>) {
-        let _one = self.applying.lock().await;
-        self.mark_offline(self.hosts(partition).then(|| partition.id()));
-    }
-
     fn mark_offline_in(&self, mut table: Entries<'_>, ids: Vec<TopicIdPartition>) {
         if ids.is_empty() {
             return;

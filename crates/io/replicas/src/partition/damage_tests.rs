@@ -98,7 +98,7 @@ async fn records_that_a_coordinator_waits_for_are_skipped_only_under_its_success
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_whose_directory_is_deleted_starts_anew_once_another_one_can_lead() {
+async fn a_deleted_directory_fails_the_disk_only_if_it_had_the_last_in_sync_replica() {
     for has_peer in [true, false] {
         let LastCopy { disk, lone, partition } = LastCopy::of("a").await;
         let (replicas, id) = (&lone.replicas, partition.id());
@@ -120,16 +120,13 @@ async fn a_replica_whose_directory_is_deleted_starts_anew_once_another_one_can_l
         // The first sync of a log writes its leader epochs.
         assert!(partition.flush_with(storage::Log::flush_task).is_err());
         tokio::time::sleep(std::time::Duration::from_secs(10)).await;
-        assert!(!partition.health().is_offline());
-        if !has_peer {
-            assert_eq!(replicas.offline_to_report(), [id.into()]);
-            continue;
+        assert_eq!(partition.health().is_offline(), !has_peer);
+        if has_peer {
+            // The new leader doesn't answer, and may be adding this replica to the ISR.
+            set_isr(&[2], 2).await;
+            tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+            assert!(replicas.hosts(&partition) && lone.shared.damage.steps_back(id));
         }
-        assert!(replicas.hosts(&partition) && lone.shared.damage.steps_back(id));
-        set_isr(&[2], 2).await;
-        tokio::time::sleep(std::time::Duration::from_secs(10)).await;
-        assert_eq!(replicas.partition(id).unwrap().status().log_end_offset, Offset::ZERO);
-        assert!(disk.exists(Path::new("/one/a-0")).unwrap() && !lone.shared.damage.steps_back(id));
     }
 }
 

@@ -449,13 +449,12 @@ impl Partition {
         // An error in another data directory is ignored. It comes from a read that was prepared before the log moved to
         // its current directory.
         let is_elsewhere = error.path().is_some_and(|path| !path.starts_with(health.path()));
-        // The first error has poisoned the log.
-        let is_repeated = self.lacks_files() && matches!(error, storage::LogError::Poisoned { .. });
         let is_renamed = error.is_not_found() && self.is_removed();
-        if is_elsewhere || is_repeated || is_renamed {
+        if is_elsewhere || is_renamed {
             return;
         }
-        if error.is_not_found() {
+        // The error that has poisoned a log may be reported later. If it is a fault of the disk, it fails the directory itself.
+        if error.is_not_found() || matches!(error, storage::LogError::Poisoned { .. }) {
             self.lacks_files.store(true, Ordering::Release);
             self.shared.damage.suspect(self.id, None);
         } else if error.is_storage_fault() {

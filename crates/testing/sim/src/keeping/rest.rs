@@ -106,17 +106,12 @@ impl World {
         Ok(())
     }
 
-    /// A failed log directory stays offline until its broker restarts. So does a last in-sync replica whose files were deleted.
+    /// A failed log directory stays offline until its broker restarts.
     fn restart_failed_disks(&mut self) -> Result<(), Violation> {
         for node in 1..=self.scenario.nodes {
             let host = &self.hosts[&node];
             let context = host.running.as_ref().and_then(|it| it.parts.lock().context.clone());
-            let is_offline = context.is_some_and(|it| {
-                let image = it.replicas.shared().image.load();
-                let own = image.broker(it.replicas.shared().local);
-                it.replicas.logs().any_offline() || own.is_some_and(|own| !own.offline_replicas.is_empty())
-            });
-            if host.ailing && host.heals_at.is_none() && is_offline {
+            if host.ailing && host.heals_at.is_none() && context.is_some_and(|it| it.replicas.logs().any_offline()) {
                 self.inflict(Fault::Kill(vec![(node, 20)]))?;
             }
         }

@@ -133,6 +133,23 @@ fn flip_the_topic_id(world: &mut World) -> Outcome {
 }
 
 #[test]
+fn a_replica_whose_directory_is_deleted_under_writes_returns_without_a_restart() {
+    keeps_the_promises(|world| {
+        let id = world.create(&[1, 2, 3], PLAIN)?;
+        world.fill(5, 100)?;
+        let directory = world.stored(1).1.directory;
+        world.harm_log_file(&directory, Harm::Remove)?;
+        world.fill(20, 400)?;
+        world.wait("node 1 doesn't return to the ISR", |world| {
+            let mut replicas = world.replicas.iter();
+            let partition = world.invariants.newest().and_then(|image| image.partition(id));
+            partition.is_some_and(|it| it.isr.len() == 3 && it.leader_epoch.0 > 0)
+                && replicas.any(|it| it.id == id && it.node == 1 && it.life == 1 && it.log_end >= Offset(125))
+        })
+    });
+}
+
+#[test]
 fn a_replica_with_a_damaged_topic_id_is_not_elected() {
     keeps_the_promises(flip_the_topic_id);
     finds(Bug::LostLogCountsAsClean, flip_the_topic_id, &["ACK", "KEEP"]);
