@@ -20,7 +20,7 @@ use crate::blocking::BlockingPool;
 /// meanwhile. These changes are usually minutes apart, so a few attempts are enough.
 const LOOKUPS_MAX: usize = 5;
 /// How often a look-up that has to restart checks whether the change of the log has ended.
-const CHANGE_PAUSE: Duration = Duration::from_millis(10);
+pub(super) const CHANGE_PAUSE: Duration = Duration::from_millis(10);
 
 /// The offset that ListOffsets asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

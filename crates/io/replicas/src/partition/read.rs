@@ -13,6 +13,7 @@ use thiserror::Error;
 use tokio::sync::Notify;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset};
 
+use super::list_offsets::CHANGE_PAUSE;
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::tiered::RemoteRead;
 use super::wakes::add_reader;
@@ -113,6 +114,10 @@ impl Partition {
                 return Ok(result);
             };
             if aborted_version.is_some() && !outcome.is_empty() {
+                // A swap of segments changes the list only after a read can open the new file.
+                while self.lock().log.is_changing() && !self.is_lost() {
+                    tokio::time::sleep(CHANGE_PAUSE).await;
+                }
                 let state = self.lock();
                 if state.log.aborted_version(request.from) != aborted_version {
                     // Retries the read, because the log's list of aborted transactions changed meanwhile. The list may

@@ -34,7 +34,9 @@ impl Partition {
                 self.replay_producers(state, &error)?;
                 // The replay may have stored the producer again.
                 let again = state.log.recall_task(id);
-                again.map_or(Ok(None), |task| self.on_disk(|| task.run(expired_until)))?
+                again.map_or(Ok(None), |task| {
+                    state.unlocked(|| self.on_disk(|| task.run(expired_until)))
+                })?
             }
             entry => entry?,
         };

@@ -280,14 +280,16 @@ impl LogWriter<'_> {
     fn prepare_segment(&mut self, base_offset: Offset, limits: &RollLimits) -> Result<(), LogError> {
         let log = &**self;
         let (active, end) = (log.segments.active(), log.log_end_offset);
+        // A new segment starts at the log end offset, even if an offset gap precedes the batch. A gap between
+        // two segments would look like lost data to recovery (REC-2). The exception is a gap so large that the
+        // batch's offsets don't fit into 32-bit relative offsets.
+        let joined = limits.last_offset.0.saturating_sub(end.0) <= i64::from(i32::MAX);
+        let start = if joined { end } else { base_offset };
         if active.should_roll(&log.config, limits) {
-            // The new segment starts at the log end offset, even if an offset gap precedes the batch. A gap between
-            // two segments would look like lost data to recovery (REC-2). The exception is a gap so large that the
-            // batch's offsets don't fit into 32-bit relative offsets.
-            let joined = limits.last_offset.0.saturating_sub(end.0) <= i64::from(i32::MAX);
-            self.roll_at(if joined { end } else { base_offset }, limits.now)
-        } else if active.size_bytes == 0 && !active.reaches(limits.last_offset) {
-            self.replace_empty_active(base_offset, limits.now)
+            self.roll_at(start, limits.now)
+        } else if active.size_bytes == 0 && (!active.reaches(limits.last_offset) || base_offset < active.base_offset) {
+            // An abandoned append after such a gap leaves an empty segment above the log end.
+            self.replace_empty_active(start, limits.now)
         } else if active.offset_index.is_due() || active.time_index.is_due() {
             let (mut offsets, mut times) = (active.offset_index.clone(), active.time_index.clone());
             self.unlocked(|files| {

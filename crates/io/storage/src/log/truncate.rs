@@ -142,14 +142,22 @@ impl LogWriter<'_> {
     ) -> Result<TruncateOutcome, LogError> {
         let end = kept.next_offset();
         self.unlocked(note_pending_truncation)?;
-        // This removes the snapshots above the new end. Without them, a start only replays more batches.
+        // This removes the snapshots above the new end.
         let mut producers = self.producers.clone();
         self.replay_producers(&mut producers, end, end, now)?;
         if !self.lock.confirm_truncation(end) {
+            // A waiting flush may have a snapshot that relies on the stored producers from before the replay.
+            let (old_end, recovery_point) = (self.log_end_offset, self.recovery_point());
+            self.end_at(old_end, recovery_point, progress);
             if self.has_stored_producers() || !producers.stored.is_empty() {
                 // The replay has changed their files (STORED-3).
                 self.reload_producers(end, now)?;
             }
+            // Retention relies on a snapshot after the segments that it deletes (PID-9).
+            ignore_passing(
+                self.write_producer_snapshot()
+                    .and_then(|()| self.sync_snapshot(old_end)),
+            )?;
             self.unlocked(forget_pending_truncation)?;
             return Ok(self.unchanged());
         }

@@ -115,6 +115,44 @@ fn a_truncation_that_is_not_confirmed_leaves_the_log_whole() {
 }
 
 #[test]
+fn a_truncation_that_is_not_confirmed_leaves_a_snapshot_and_ends_planned_flushes() {
+    let disk = MemoryFileSystem::new();
+    let log = &mut filled(&disk);
+    log.on_high_watermark(Offset(30));
+    log.writer().roll(NOW).unwrap();
+    let version = log.durability.truncations();
+    let lock = &mut Watched {
+        log,
+        look: &mut |_| {},
+        confirms: false,
+    };
+    drop(LogWriter::new(lock).truncate_to(Offset(12), NOW).unwrap());
+    assert_ne!(log.durability.truncations(), version);
+    log.hide_below(Offset(30));
+    drop(log.writer().delete_below_start(NOW).unwrap());
+    disk.kill();
+    let reopened = open(&disk, &small_segments(), unclean(Offset(30)));
+    assert!(reopened.producers().entry(ProducerId(7)).is_some());
+}
+
+#[test]
+fn an_abandoned_append_after_a_large_gap_leaves_room_for_earlier_offsets() {
+    let log = &mut filled(&MemoryFileSystem::new());
+    let batch_at = |offset| {
+        let batch = BatchBuilder::new()
+            .base_offset(Offset(offset))
+            .leader_epoch(LeaderEpoch(2));
+        [batch.with(NewRecord::new(NOW, "k", "v")).finish().unwrap()]
+    };
+    let pending = log.writer().begin_append(&batch_at(1 << 40), NOW).unwrap().unwrap();
+    log.writer().abandon_append(pending).unwrap();
+    log.append(&batch_at(30), NOW).unwrap();
+    log.release_idle();
+    assert_eq!(log.segments().last().unwrap().base_offset, Offset(30));
+    assert_eq!(read_all(log, Offset(30), 5000), batch_at(30));
+}
+
+#[test]
 fn a_swap_of_segments_hides_no_record_and_shows_no_damage() {
     let log = &mut open(&MemoryFileSystem::new(), &config(), unclean(Offset(0)));
     let written: Vec<Bytes> = (0..60)
