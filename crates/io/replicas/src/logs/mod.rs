@@ -5,6 +5,7 @@
 mod data_directory;
 mod journals;
 mod kept;
+mod last_run;
 mod listing;
 mod loading;
 mod log_manager;

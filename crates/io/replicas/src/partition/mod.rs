@@ -18,6 +18,7 @@ mod damage;
 mod damage_tests;
 mod deleted_producers;
 mod deletion;
+mod faults;
 mod flush;
 mod follower_side;
 mod gauges;

@@ -86,7 +86,7 @@ pub struct Partition {
     /// Set when the replica is dropped after a disk failure. Threads then stop waiting for `writer` (WRITER-2).
     pub(super) given_up: AtomicBool,
     /// Set when a file or the directory of the log turns out to be deleted.
-    lacks_files: AtomicBool,
+    pub(super) lacks_files: AtomicBool,
     /// Set when the replica is removed. Its directory is then renamed, and the old paths may belong to a new topic.
     pub(super) removed: AtomicBool,
     /// See [`Partition::is_behind`].
@@ -437,36 +437,6 @@ impl Partition {
     #[must_use]
     pub fn health(&self) -> Arc<DirectoryHealth> {
         self.health.load_full()
-    }
-
-    /// Takes the data directory offline after a storage fault (see "promise DISK" in `docs/reference/promises.md`). A
-    /// full disk doesn't count as a fault. Damaged records and deleted files don't either: they are reported to the healer.
-    pub(crate) fn report_fault(&self, error: &storage::LogError) {
-        if let Some(segment) = error.damaged_segment() {
-            return self.shared.damage.suspect(self.id, Some(segment));
-        }
-        let health = self.health.load();
-        // An error in another data directory is ignored. It comes from a read that was prepared before the log moved to
-        // its current directory.
-        let is_elsewhere = error.path().is_some_and(|path| !path.starts_with(health.path()));
-        let is_renamed = error.is_not_found() && self.is_removed();
-        if is_elsewhere || is_renamed {
-            return;
-        }
-        // The error that has poisoned a log may be reported later. If it is a fault of the disk, it fails the directory itself.
-        if error.is_not_found() || matches!(error, storage::LogError::Poisoned { .. }) {
-            self.lacks_files.store(true, Ordering::Release);
-            self.shared.damage.suspect(self.id, None);
-        } else if error.is_storage_fault() {
-            health.fail(&error.to_string());
-        } else if error.is_passing() && !error.is_full() {
-            self.shared.warn_of_limit(error);
-        }
-    }
-
-    /// Whether a file of the log was deleted under a write.
-    pub(crate) fn lacks_files(&self) -> bool {
-        self.lacks_files.load(Ordering::Acquire)
     }
 
     /// Whether the replica was removed. Work on its files must end.
