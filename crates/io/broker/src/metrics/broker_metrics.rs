@@ -165,7 +165,7 @@ impl BrokerMetrics {
         );
         registry.register(
             "klamm_log_unsynced_seconds",
-            "The age of the oldest record that a power cut could take from this broker.  NaN until the broker has registered",
+            "The age of the oldest record that a power cut could take from this broker. NaN until the broker has registered",
             self.replicas.unsynced_seconds.clone(),
         );
         registry.register(

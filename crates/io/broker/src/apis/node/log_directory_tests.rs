@@ -67,6 +67,8 @@ async fn replicas_in_a_full_directory_are_reported_until_the_metadata_shows_it()
     let broker = LoneBroker::with_directories(&["a", "b"], 2).await;
     let context = broker.context();
     let replicas = &context.replicas;
+    // The disk has room, so the directory's watch would end the test's state if `publish` had to wait for another task.
+    replicas.make_missing().await;
     let nothing = (Vec::new(), Vec::new());
     assert_eq!(replicas.full_to_report(), nothing);
     let mut changes = replicas.offline_changes();
