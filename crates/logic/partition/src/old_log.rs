@@ -33,9 +33,9 @@ pub struct LeaderOffsets {
 }
 
 /// Whether a follower must start anew at the leader's log start offset (OLD-1, OLD-3). `horizon` is the
-/// follower's removal horizon. It is `None` for an older release, which could never finish an interrupted copy.
+/// follower's removal horizon.
 #[must_use]
-pub fn is_too_old(request: &FollowRequest, horizon: Option<Offset>, leader: LeaderOffsets) -> bool {
+pub fn is_too_old(request: &FollowRequest, horizon: Offset, leader: LeaderOffsets) -> bool {
     if request.last_epoch == LeaderEpoch::NONE {
         // A follower that has reached the high watermark may be in the ELR, so its log end offset must not go back.
         return leader.log_start < request.offset && request.offset < leader.high_watermark;
@@ -43,7 +43,7 @@ pub fn is_too_old(request: &FollowRequest, horizon: Option<Offset>, leader: Lead
     if bugs::is_planted(bugs::Bug::OldLogMissesTombstones) {
         return false;
     }
-    horizon.is_some_and(|horizon| horizon.max(request.offset) < leader.removal_horizon)
+    horizon.max(request.offset) < leader.removal_horizon
 }
 
 /// A follower's removal horizon after a leader has accepted its log, which ends at `log_end` (OLD-2).
@@ -63,7 +63,7 @@ mod tests {
 
     use super::*;
 
-    fn too_old(end: i64, last_epoch: i32, own: Option<i64>, leader: i64) -> bool {
+    fn too_old(end: i64, last_epoch: i32, own: i64, leader: i64) -> bool {
         let request = FollowRequest {
             replica: BrokerId(2),
             broker_epoch: BrokerEpoch(1),
@@ -79,34 +79,33 @@ mod tests {
             removal_horizon: Offset(leader),
             high_watermark: Offset(200),
         };
-        is_too_old(&request, own.map(Offset), leader)
+        is_too_old(&request, Offset(own), leader)
     }
 
     #[test]
     fn a_log_that_ends_before_a_removed_tombstone_is_too_old() {
-        assert!(too_old(99, 1, Some(0), 100));
-        assert!(!too_old(100, 1, Some(0), 100));
-        assert!(!too_old(99, 1, None, 100), "an older release");
+        assert!(too_old(99, 1, 0, 100));
+        assert!(!too_old(100, 1, 0, 100));
     }
 
     #[test]
     fn a_copy_continues_with_leaders_that_have_removed_no_more_than_its_sources() {
-        assert!(!too_old(10, -1, Some(0), 100));
+        assert!(!too_old(10, -1, 0, 100));
         let own = inherited_horizon(Offset(0), Offset(10), Offset(100));
-        assert!(!too_old(50, 1, Some(own.0), 100));
-        assert!(too_old(50, 1, Some(own.0), 101));
+        assert!(!too_old(50, 1, own.0, 100));
+        assert!(too_old(50, 1, own.0, 101));
         // The next leader still has keys that the first one has deleted.
         for second in [0, 70] {
-            assert!(!too_old(50, 1, Some(own.0), second));
+            assert!(!too_old(50, 1, own.0, second));
             let own = inherited_horizon(own, Offset(50), Offset(second));
             assert_eq!(own.0, second.max(50), "the log still lacks tombstones below 50");
-            assert!(too_old(80, 1, Some(own.0), 100));
+            assert!(too_old(80, 1, own.0, 100));
         }
     }
 
     #[test]
     fn an_empty_log_must_not_skip_the_leaders_records() {
-        assert!(too_old(150, -1, Some(0), 0));
-        assert!(!too_old(200, -1, Some(0), 0));
+        assert!(too_old(150, -1, 0, 0));
+        assert!(!too_old(200, -1, 0, 0));
     }
 }

@@ -224,7 +224,7 @@ async fn an_empty_follower_at_the_leaders_log_end_copies_the_log_before_it_joins
             last_epoch: LeaderEpoch::NONE,
             doubtful_from: None,
         };
-        partition.on_follow(&request, (offset, Some(Offset::ZERO)), Arc::new(NoStream), true)
+        partition.on_follow(&request, (offset, Offset::ZERO), Arc::new(NoStream), true)
     };
     assert!(matches!(follow(2, Offset(1)), FollowReply::Restart(restart) if restart.log_start_offset == 0));
     assert!(matches!(follow(2, Offset(0)), FollowReply::Appends { .. }));
@@ -256,7 +256,7 @@ fn follow_without_deletion(partition: &Partition) -> Arc<dyn PushStream> {
         doubtful_from: None,
     };
     let stream: Arc<dyn PushStream> = Arc::new(NoStream);
-    let reply = partition.on_follow(&request, (Offset::ZERO, Some(Offset::ZERO)), Arc::clone(&stream), true);
+    let reply = partition.on_follow(&request, (Offset::ZERO, Offset::ZERO), Arc::clone(&stream), true);
     assert!(matches!(reply, FollowReply::Appends { .. }), "{reply:?}");
     stream
 }

@@ -532,7 +532,7 @@ mod tests {
             replica: BrokerId(2),
             ..partition.begin_follow(&turn, follow_id, &acks).unwrap()
         };
-        let reply = leader.on_follow(&request, (Offset::ZERO, None), Arc::new(NoStream), false);
+        let reply = leader.on_follow(&request, (Offset::ZERO, Offset::ZERO), Arc::new(NoStream), false);
         let FollowReply::Truncate(answer) = reply else {
             panic!("{reply:?}")
         };

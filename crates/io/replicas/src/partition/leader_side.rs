@@ -135,7 +135,7 @@ impl Partition {
     pub(crate) fn on_follow(
         &self,
         request: &FollowRequest,
-        (log_start, horizon): (Offset, Option<Offset>),
+        (log_start, horizon): (Offset, Offset),
         stream: Arc<dyn PushStream>,
         tail_lane: bool,
     ) -> FollowReply {

@@ -35,7 +35,7 @@ async fn a_leader_with_a_gap_tells_a_restarting_follower_to_keep_its_records() {
             last_epoch: LeaderEpoch(0),
             doubtful_from: None,
         };
-        let reply = partition.on_follow(&request, (Offset::ZERO, None), Arc::new(NoStream), false);
+        let reply = partition.on_follow(&request, (Offset::ZERO, Offset::ZERO), Arc::new(NoStream), false);
         assert!(matches!(reply, FollowReply::Restart(restart) if restart.unclean_election == keeps));
     }
 }

@@ -191,7 +191,7 @@ impl ReplicationServer {
             .follows
             .lock()
             .insert(FollowId(follow_id), Arc::clone(&partition));
-        let offsets = (Offset(follow.log_start_offset), follow.removal_horizon.map(Offset));
+        let offsets = (Offset(follow.log_start_offset), Offset(follow.removal_horizon()));
         let reply = match partition.on_follow(&request, offsets, Arc::clone(stream) as _, peer.tail_lane) {
             FollowReply::Appends {
                 log_end,

@@ -71,7 +71,7 @@ async fn a_slow_follower_is_reachable_while_it_sends_anything() {
     };
     let reply = partition.on_follow(
         &request,
-        (Offset::ZERO, None),
+        (Offset::ZERO, Offset::ZERO),
         Arc::new(FollowerStream::default()),
         true,
     );
