@@ -33,9 +33,6 @@ use crate::replication::throttle::Sending;
 const MARK_DELAY: Duration = Duration::from_millis(5);
 /// Maximum bytes of records in one message to the follower. A single larger batch may exceed it.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// The message size limit for a follower that doesn't announce its own. A message above the follower's limit would
-/// break the stream for all its partitions.
-const LARGEST_PUSHES_BYTES: usize = 64 << 20;
 
 /// The state of one stream, shared by its reader, its writer and the partitions.
 #[derive(Debug, Default)]
@@ -57,8 +54,6 @@ pub(crate) struct FollowerStream {
     notify: Notify,
     /// The follower's broker.
     replica: BrokerId,
-    /// The largest batch that the follower accepts.
-    largest_batch: usize,
     held: Mutex<DelayedFollows>,
     cold_reads: ColdReads,
 }
@@ -72,14 +67,10 @@ struct DelayedFollows {
 }
 
 impl FollowerStream {
-    pub(super) fn new(replica: BrokerId, largest_pushes: u64, window_bytes: usize) -> Self {
-        let named = usize::try_from(largest_pushes).ok().filter(|named| *named > 0);
+    pub(super) fn new(replica: BrokerId, window_bytes: usize) -> Self {
         Self {
             replica,
             window_bytes,
-            // The batch limit is below the message limit, because a message also holds other partitions' batches and
-            // metadata.
-            largest_batch: named.unwrap_or(LARGEST_PUSHES_BYTES).saturating_sub(2 * MESSAGE_BYTES),
             ..Self::default()
         }
     }
@@ -238,18 +229,6 @@ impl FollowerStream {
             let length = push.records.len();
             replicas.sent(sending, &partition, self.replica, &push);
             self.in_flight.fetch_add(length, Ordering::AcqRel);
-            if length > self.largest_batch {
-                tracing::warn!(
-                    partition = %partition.name(),
-                    follower_id = %self.replica,
-                    size_bytes = length,
-                    hint = "upgrade the follower to resume replication",
-                    "a batch is too large for the follower's Klamm version"
-                );
-                self.follows.lock().remove(follow);
-                partition.on_unfollow(&**self, follow);
-                continue;
-            }
             bytes += length;
             batch.pushes.push(push);
         }

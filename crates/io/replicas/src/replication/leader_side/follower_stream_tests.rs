@@ -15,12 +15,12 @@ use super::*;
 use crate::BlockingPool;
 use crate::testing::LoneReplicas;
 
-fn hello(largest_pushes_bytes: u64) -> FromFollower {
+fn hello() -> FromFollower {
     let identity = PeerIdentity::new(BrokerId(2), None);
     FromFollower::Hello(ReplicationHello {
         header: Some(identity.header(BrokerEpoch(2))),
         lane: Lane::CatchUp.into(),
-        largest_pushes_bytes,
+        ..ReplicationHello::default()
     })
 }
 
@@ -80,24 +80,15 @@ async fn pushed(lone: &LoneReplicas, messages: Vec<FromFollower>, then: impl FnO
     pushed
 }
 
-/// Replicates the topics "large" (follow id 1, with a batch of 1.5 MiB) and "small" (follow id 2). Returns the follow
-/// ids that have received records by the time "small" has.
-async fn pushed_to(largest_pushes_bytes: u64) -> BTreeSet<u64> {
+#[tokio::test]
+async fn a_batch_above_the_message_size_is_pushed() {
     let lone = LoneReplicas::with_topics(&["large", "small"]).await;
     let messages = vec![
-        hello(largest_pushes_bytes),
+        hello(),
         follow(&lone, 1, "large", 3 << 19),
         follow(&lone, 2, "small", 10),
     ];
-    pushed(&lone, messages, || {}, 2).await
-}
-
-/// Followers of an earlier release announce no size limit, and close the stream if a batch exceeds their built-in
-/// limit.
-#[tokio::test]
-async fn a_batch_that_the_follower_cannot_take_keeps_no_other_partition_from_it() {
-    assert_eq!(pushed_to(0).await, BTreeSet::from([1, 2]));
-    assert_eq!(pushed_to(3 << 20).await, BTreeSet::from([2]));
+    assert_eq!(pushed(&lone, messages, || {}, 2).await, BTreeSet::from([1, 2]));
 }
 
 #[tokio::test]
@@ -113,7 +104,7 @@ async fn a_disk_that_hangs_keeps_only_the_partitions_waiting_that_are_read_from_
         partition.unwrap().release_old();
     }
     disk.stall("/data/cold-0/0000");
-    let messages = vec![hello(0), cold, follow(&lone, 2, "warm", 10)];
+    let messages = vec![hello(), cold, follow(&lone, 2, "warm", 10)];
     let both = pushed(&lone, messages, || disk.resume(), 1);
     let both = timeout(Duration::from_secs(60), both).await;
     // Resume the disk after a timeout too. Otherwise the stalled read would keep a failing test from ending.
@@ -138,7 +129,7 @@ async fn the_writer_sets_no_timer_after_a_message_without_records() {
         broker_epoch: BrokerEpoch(2),
         tail_lane: false,
     };
-    let stream = Arc::new(FollowerStream::new(peer.replica, 0, 8 << 20));
+    let stream = Arc::new(FollowerStream::new(peer.replica, 8 << 20));
     let FromFollower::Follow(request) = follow(&lone, 1, "small", 10) else {
         unreachable!()
     };
@@ -162,7 +153,7 @@ async fn senders(topics: &[&'static str], count: usize) -> Vec<&'static str> {
         broker_epoch: BrokerEpoch(2),
         tail_lane: false,
     };
-    let stream = Arc::new(FollowerStream::new(peer.replica, 0, 64 << 20));
+    let stream = Arc::new(FollowerStream::new(peer.replica, 64 << 20));
     for (id, topic) in (0..).zip(topics) {
         if topic.starts_with(char::is_uppercase) {
             let partition = lone.replicas.partition_by_name(topic, PartitionIndex(0)).unwrap();

@@ -75,7 +75,7 @@ impl ReplicationService for ReplicationServer {
             tail_lane: hello.lane() == Lane::Tail,
         };
         let window = self.replicas.shared().replication_window();
-        let stream = Arc::new(FollowerStream::new(peer.replica, hello.largest_pushes_bytes, window));
+        let stream = Arc::new(FollowerStream::new(peer.replica, window));
         let accepted = ReplicationAccepted {
             broker_epoch: self.replicas.shared().broker_epoch().0,
         };
