@@ -54,7 +54,6 @@ pub struct ClusterTime {
     own: Reading,
     others: BTreeMap<BrokerId, Reading>,
     is_only_clock: bool,
-    has_older_controller: bool,
     is_own_right: bool,
     /// The uptime since which the median differs from the agreed time.
     doubted_since: Option<i64>,
@@ -75,7 +74,6 @@ impl ClusterTime {
             },
             others: BTreeMap::new(),
             is_only_clock: false,
-            has_older_controller: false,
             is_own_right: true,
             doubted_since: None,
             verdict: (machine.0, None),
@@ -106,19 +104,13 @@ impl ClusterTime {
         self.is_only_clock = is_only_clock;
     }
 
-    /// Notes whether a controller's release reports no clock. That counts only while no second clock is known.
-    pub fn set_older_controller(&mut self, has_older_controller: bool) {
-        self.has_older_controller = has_older_controller;
-    }
-
     /// Compares the clocks, and returns the time.
     pub fn decide(&mut self, uptime_ms: i64, machine: TimestampMs) -> WallTime {
         (self.own.at_ms, self.own.origin) = (uptime_ms, machine.0.saturating_sub(uptime_ms));
         self.others
             .retain(|_, reading| is_near(reading.at_ms, uptime_ms, KEPT_MS));
         let (own, is_alone) = (self.own.origin, self.present().count() == 1);
-        let is_uncompared = self.own.agreed.is_none() && self.others.is_empty();
-        if (is_alone && self.is_only_clock) || (is_uncompared && self.has_older_controller) {
+        if is_alone && self.is_only_clock {
             self.others.clear();
             (self.own.agreed, self.verdict) = (None, (own, Some(own)));
         } else if let Some((early, late)) = self.compare().map(|range| self.with_disputed(range)) {

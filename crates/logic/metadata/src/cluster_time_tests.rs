@@ -164,14 +164,3 @@ fn a_paused_node_is_certain_again_after_its_clock_was_corrected() {
         assert_eq!(node.after(1, &[own]), (0, Some(agreed)));
     }
 }
-
-#[test]
-fn an_older_controller_erases_neither_a_doubt_nor_an_agreement() {
-    let mut node = Node::new();
-    node.time.set_older_controller(true);
-    assert_eq!(node.after(1, &[WEEK]), (WEEK, Some(WEEK)));
-    node.after(1, &[WEEK, 0]);
-    assert_eq!(node.after(20, &[WEEK]), (WEEK, Some(0)));
-    node.after(1, &[0, 0]);
-    assert_eq!(node.after(1_000, &[WEEK]), (WEEK, Some(0)));
-}

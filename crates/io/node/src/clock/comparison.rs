@@ -32,15 +32,8 @@ pub(crate) struct Comparison {
     config: Arc<ServerConfig>,
     network: Arc<dyn Network>,
     identity: PeerIdentity,
-    peers: Mutex<Peers>,
-}
-
-#[derive(Debug, Default)]
-struct Peers {
     /// The other voters, by this node's controller or else by the active one.
-    voters: BTreeSet<PeerAddress>,
-    /// The controllers whose last reply had no clocks, because their release is older.
-    without_clocks: BTreeSet<PeerAddress>,
+    voters: Mutex<BTreeSet<PeerAddress>>,
 }
 
 impl Comparison {
@@ -60,7 +53,7 @@ impl Comparison {
             config,
             network,
             identity,
-            peers: Mutex::default(),
+            voters: Mutex::default(),
         };
         runtime.spawn(Arc::new(comparison).run(controller));
     }
@@ -80,19 +73,14 @@ impl Comparison {
                 Some(controller) => self.ask_own(controller).await,
                 None => false,
             };
-            let (addresses, has_older_controller) = {
-                let mut peers = self.peers.lock();
+            let addresses: BTreeSet<_> = {
+                let known = self.voters.lock();
                 let unknown = configured
                     .iter()
-                    .filter(|address| !peers.voters.iter().any(|voter| voter.is_at(address)));
-                let addresses: BTreeSet<_> = unknown.chain(&peers.voters).cloned().collect();
-                peers.without_clocks.retain(|address| addresses.contains(address));
-                (addresses, !peers.without_clocks.is_empty())
+                    .filter(|address| !known.iter().any(|voter| voter.is_at(address)));
+                unknown.chain(&*known).cloned().collect()
             };
-            self.clock.update(|state| {
-                state.set_only_clock(is_only_node);
-                state.set_older_controller(has_older_controller);
-            });
+            self.clock.update(|state| state.set_only_clock(is_only_node));
             for address in &addresses {
                 let exchange = || tokio::spawn(Arc::clone(&self).exchange(address.clone()));
                 tasks.entry(address.clone()).or_insert_with(exchange);
@@ -145,16 +133,12 @@ impl Comparison {
                 if reply.not_active.is_none() {
                     self.note_voters(&reply);
                 } else if let Some(active) = reply.not_active.as_ref().and_then(|it| it.address(self.listener())) {
-                    self.peers
+                    self.voters
                         .lock()
-                        .voters
                         .extend((!self.config.roles.controller).then_some(active));
                 }
                 if let Some(clocks) = &reply.clocks {
                     ahead_ms = self.clock.on_reply(clocks, sent_ms);
-                    self.peers.lock().without_clocks.remove(&address);
-                } else {
-                    self.peers.lock().without_clocks.insert(address.clone());
                 }
             }
             sleep(PAUSE).await;
@@ -170,7 +154,7 @@ impl Comparison {
             .voters
             .iter()
             .filter(|voter| voter.node_id != self.config.node_id.0);
-        self.peers.lock().voters = others.filter_map(|voter| voter.address(self.listener())).collect();
+        *self.voters.lock() = others.filter_map(|voter| voter.address(self.listener())).collect();
     }
 
     fn listener(&self) -> &str {
