@@ -65,7 +65,7 @@ pub struct Span {
     pub start_offset: i64,
     /// The log end offset.
     pub end_offset: i64,
-    /// The log start offset after the next retention check. `None` if the broker is too old to tell.
+    /// The log start offset after the next retention check. `None` if the broker can't read a segment's age.
     pub retained_from: Option<i64>,
 }
 

@@ -10,12 +10,10 @@ use metadata::proto::kept_call::Call;
 use metadata::proto::{ConfigEntry, KeptCall, Outlook, OutlookRequest, TransactionFate};
 use metadata::undelete_plan::{Span, Unfinished};
 use serde::Serialize;
-use types::ErrorCode;
 use wire::OwnCall as _;
 
 use super::kept::{reply_in, unfenced};
 use crate::brokers::Brokers;
-use crate::error_advice::is_refused_with;
 use crate::groups::{SHARE, listed_groups, members_of};
 use crate::printable::printable;
 use crate::words::join_ids;
@@ -170,15 +168,9 @@ impl RecoveryPlan {
             .into_iter()
             .next()
             .context("no broker is running")?;
-        let outlook = match reply_in("checking the ACLs and the bucket", &response?) {
-            Err(error) if is_refused_with(&error, ErrorCode::InvalidRequest) => None,
-            reply => reply?.and_then(|reply| reply.outlook),
-        };
-        let Some(outlook) = outlook else {
-            self.notes
-                .push("the ACLs and the bucket aren't checked: that needs brokers of Klamm 0.5".to_owned());
-            return Ok(Outlook::default());
-        };
+        let outlook = reply_in("checking the ACLs and the bucket", &response?)?
+            .and_then(|reply| reply.outlook)
+            .context("the broker's reply doesn't describe the ACLs and the bucket")?;
         let readers = outlook.new_readers.iter();
         self.doubts.new_readers = readers
             .map(|user| format!("{} may read {names}", printable(user)))
@@ -195,7 +187,7 @@ impl RecoveryPlan {
             .collect();
         if spans.iter().any(|span| span.retained_from.is_none()) {
             self.notes
-                .push("a broker couldn't tell what retention removes, or how open transactions end".to_owned());
+                .push("a broker couldn't tell what retention removes".to_owned());
         }
     }
 
