@@ -76,7 +76,7 @@ impl SavedOffsets {
             let why = if self.is_on {
                 "no reset or deletion has changed them within klamm.undo.keep.ms"
             } else {
-                "klamm.undo.keep.ms is 0, or the cluster's upgrade isn't finished"
+                "klamm.undo.keep.ms is 0"
             };
             bail!("group {} has no saved offsets: {why}", self.group);
         };

@@ -22,7 +22,7 @@ const SOURCE_TIME: Duration = Duration::from_secs(60);
 /// A broker's refusal of a call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MirrorError {
-    /// The broker is Apache Kafka, or a release of Klamm without mirrors.
+    /// The broker is Apache Kafka.
     Unsupported,
     /// Kafka's code, and the broker's message.
     Refused(ErrorCode, String),

@@ -19,7 +19,7 @@ use crate::record::partition_from;
 /// Commits the proposed marks, and chooses the generation if the cluster has none.
 ///
 /// # Errors
-/// The broker's epoch is stale, or the cluster's level is too low.
+/// The broker's epoch is stale.
 pub fn change_bucket(
     image: &MetadataImage,
     request: &ChangeBucketRequest,

@@ -103,7 +103,7 @@ fn no_mirrors(visit: &Visit) -> Markup {
 fn unsupported(visit: &Visit) -> Markup {
     let text = html! {
         p {
-            "It runs Apache Kafka, or a release of Klamm without mirrors. It can be a mirror's source: create the mirror "
+            "It runs Apache Kafka. It can be a mirror's source: create the mirror "
             "in the Klamm cluster that gets the records, and open the console there."
         }
         (ui::command(CommandLine::new(&visit.viewer, ["mirror", "create"]).name("old")
