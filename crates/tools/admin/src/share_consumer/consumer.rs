@@ -24,7 +24,6 @@ use super::routes::{Place, Routes, follow_leaders};
 use super::session::Session;
 use crate::connection::Connection;
 use crate::error_advice::{Refusal, accepted};
-use crate::groups::TopicPartition;
 use crate::message_fields::str_bytes;
 
 /// The longest wait of a fetch while a partition may be about to move to its leader.
@@ -135,13 +134,6 @@ impl ShareConsumer {
     /// The id by which the coordinator and the leaders know the member.
     pub fn member_id(&self) -> &str {
         &self.member.id
-    }
-
-    /// The partitions that the coordinator has assigned to the member.
-    pub fn assignment(&self) -> Vec<TopicPartition> {
-        let routes = self.routes.borrow();
-        let named = |(id, index): &Place| Some((routes.names.get(id)?.to_string(), *index));
-        routes.assignment.iter().filter_map(named).collect()
     }
 
     /// How long the member may hold a record, according to the last answer of a leader.
