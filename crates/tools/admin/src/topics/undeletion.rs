@@ -230,7 +230,7 @@ impl Undeletion {
             topic_id: kept.topic_id.clone(),
         };
         steps.add_bucket(&plan.add_outlook(brokers, asked, &request.configs).await?);
-        // A controller before release 0.5 names no replicas, and adds none.
+        // The controller names no replicas if another run has undeleted the topic meanwhile.
         let mut placed = checked.replicas.into_iter();
         let replicas = kept
             .partitions
