@@ -203,7 +203,8 @@ impl Undeletion {
         };
         if undeletion.kept.is_undeleted {
             undeletion.plan.notes.push(
-                "it is back already. This run only commits missing offsets, and changes no configuration".to_owned(),
+                "it is back already. This run only waits for the groups' offsets, and changes no configuration"
+                    .to_owned(),
             );
         } else {
             undeletion.steps = plan_undelete(&undeletion.kept, &logs);
