@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -16,7 +15,6 @@ use types::{ErrorCode, TopicIdPartition};
 use super::ReplicaManager;
 use super::table::{Entries, Replica};
 use crate::healing::DamageReports;
-use crate::partition::Partition;
 
 /// How often a task that waits for disk work checks whether the log directory has gone offline.
 const OFFLINE_CHECK: Duration = Duration::from_millis(250);
@@ -66,7 +64,7 @@ impl ReplicaManager {
         None
     }
 
-    /// Whether appends to all log directories may begin without [`Partition::leader_disk_ready`].
+    /// Whether appends to all log directories may begin without [`crate::Partition::leader_disk_ready`].
     #[must_use]
     pub fn are_disks_ready(&self) -> bool {
         let mut all = self.shared.directories.iter().zip(self.logs.healths());
