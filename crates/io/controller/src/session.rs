@@ -14,7 +14,7 @@ use rpc::proto::{BrokerToController, ControllerToBroker, PeerHeader, SessionAcce
 use rpc::{DialOutcome, Link, LinkReceiver, PeerAddress, PeerRefusal};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
-use types::{BrokerEpoch, BrokerId, ErrorCode, MetadataOffset};
+use types::{Backoff, BrokerEpoch, BrokerId, ErrorCode, MetadataOffset};
 
 use crate::feed::Feed;
 use crate::heartbeat::Heartbeats;
@@ -51,7 +51,7 @@ impl Controller {
         let session = self.sessions.of(broker, epoch);
         let since = session.map_or_else(|| self.sessions.last_sign(broker), |session| session.last_seen);
         let deadline = || self.session_ends(broker, since).max(self.grace_ends().unwrap_or(since));
-        let mut pause = REDIAL;
+        let mut backoff = Backoff::new(REDIAL, REDIAL_MAX);
         while self.active_term() == Some(term) && self.is_silent(broker, epoch) {
             let may_dial = self.sessions.early_path_open(broker, epoch) && Instant::now() < deadline();
             if may_dial && timeout_at(deadline(), self.port_refuses(broker)).await == Ok(true) {
@@ -74,8 +74,7 @@ impl Controller {
                 }
                 return;
             }
-            sleep_until(deadline.min(now + pause)).await;
-            pause = (pause * 2).min(REDIAL_MAX);
+            sleep_until(deadline.min(now + backoff.next_pause())).await;
         }
     }
 
@@ -162,11 +161,8 @@ impl Controller {
         let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
             Err(refusal) => {
-                // A broker of release 0.1 would retry after UNSUPPORTED_VERSION. So it gets INCONSISTENT_CLUSTER_ID,
-                // which makes it exit.
-                let names_release = hello.header.is_some_and(|header| header.release.is_some());
                 let code = match refusal {
-                    PeerRefusal::Level(..) if names_release => ErrorCode::UnsupportedVersion,
+                    PeerRefusal::Level(..) => ErrorCode::UnsupportedVersion,
                     _ => ErrorCode::InconsistentClusterId,
                 };
                 let _ = send(&tx, refused(code, &refusal.to_string())).await;
@@ -177,6 +173,12 @@ impl Controller {
             let _ = send(&tx, ToBroker::NotActive(self.not_active())).await;
             return;
         };
+        if self.image().has_old_level() {
+            self.note_caller(Some(&header));
+            // Brokers of all releases try again after this code.
+            let _ = send(&tx, refused(ErrorCode::NotController, &self.adoption_obstacle())).await;
+            return;
+        }
         match self.admit(&header, hello).await {
             Ok((epoch, applied)) => self.serve(BrokerId(header.node_id), epoch, applied, term, tx, rx).await,
             Err(refusal) => {

@@ -59,7 +59,7 @@ impl Registry {
         })
     }
 
-    /// Asks the leader what another registry has stored, and this one can't serve. It needs level 5.
+    /// Asks the leader what another registry has stored, and this one can't serve.
     pub fn unserved(&self) -> BoxFuture<'_, Result<Vec<UnservedSchema>, Unavailable>> {
         Box::pin(async move { Ok(self.ask(&Call::Unserved(NoArguments {})).await?.unserved) })
     }
@@ -122,7 +122,7 @@ impl Registry {
         if let Err(Unavailable(reason)) = &result
             && self.warnings.is_due(reason, Instant::now())
         {
-            logging::warn!(%reason, "the schema registry is unavailable");
+            tracing::warn!(%reason, "the schema registry is unavailable");
         }
         result
     }

@@ -40,7 +40,7 @@ impl Tier {
         partitions
     }
 
-    /// The replicas of tiered partitions. It takes no partition's lock, which a hanging disk may hold.
+    /// The replicas of tiered partitions. It takes no partition's lock.
     pub(super) fn tiered_replicas(&self) -> Vec<Arc<Partition>> {
         let image = self.image();
         self.replicas_that(|partition| {
@@ -135,7 +135,7 @@ impl Tier {
             .warnings
             .is_due(error.lost_object().unwrap_or(task), Instant::now())
         {
-            logging::warn!(task, %topic, partition = %id.partition, %error, effect = "the broker keeps its records, and retries",
+            tracing::warn!(task, %topic, partition = %id.partition, %error, effect = "the broker keeps its records, and retries",
                 "a request to the bucket has failed");
         }
         let is_new = error.is_loss() || findings.iter().all(|known| known.kind != finding.kind);

@@ -49,7 +49,7 @@ mod without_effect;
 
 pub use defaults::BrokerDefaults;
 pub use describe::{ConfigEntry, ConfigSource, ConfigSynonym};
-pub use durability::{MinIsr, RETENTION_GRACE_MS, USUAL_REPLICAS};
+pub use durability::{MinIsr, RETENTION_GRACE_MS, USUAL_REPLICAS, changelog_grace_ms};
 pub use dynamic::{BrokerScope, validate_broker_config};
 pub use error::{ConfigError, ConfigErrors, Warning, shown_key};
 pub use host_limits::host_limits;
@@ -65,11 +65,11 @@ pub use server::{
     StreamsGroupSettings, TopicCreationConfig, TransactionConfig, refuse_unknown_keys,
 };
 pub use share_offset_reset::ShareOffsetReset;
-pub use sources::encoding::{EncodingError, decode_properties, decode_text, is_first_line_of_utf16, without_utf8_mark};
 pub use sources::environment::properties_from_environment;
 pub use sources::gathered::GatheredProperties;
 pub use sources::properties::Properties;
 pub use sources::providers::{NoSources, ProviderSources, resolve_providers};
+pub use sources::text::{EncodingError, decode_lossy, decode_properties, decode_text};
 pub use throttled_replicas::ThrottledReplicas;
 pub use topic::{CleanupPolicy, CompressionType, TimestampType, TopicSettings};
 pub use topic_tier::TierSettings;

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use metadata::MetadataImage;
 use metadata::control::{has_epoch_jumped, has_epoch_margin};
-use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::{DivergedLog, OvertakenLog, RenewMirrorEpochsRequest, RenewedEpoch};
 use mirror::{AfterStop, Problem, late_records};
@@ -44,7 +43,7 @@ pub(super) async fn renew_epochs(mirrors: &Mirrors, mirror: &Running) {
             continue;
         }
         if let Err(error) = ask_controller(mirrors, Request::RenewMirrorEpochs(request).into()).await {
-            logging::debug!(mirror = mirror.name, %error, "failed to renew leader epochs, retrying");
+            tracing::debug!(mirror = mirror.name, %error, "failed to renew leader epochs, retrying");
         }
         sleep(PAUSE).await;
     }
@@ -69,7 +68,6 @@ fn add_due(request: &mut RenewMirrorEpochsRequest, partitions: &[Arc<Led>], imag
             .unwrap_or_default();
         if let Some(skipped) = state.following.skipped()
             && skipped.end.0 > stored.end
-            && image.level() >= Level::HOSTS
         {
             request.overtaken.push(OvertakenLog {
                 topic_id: led.topic.topic_id.clone(),
@@ -104,7 +102,7 @@ pub(super) async fn follow_log_starts(mirrors: &Mirrors, mirror: &Arc<Running>) 
         let _ = timeout(LOG_START_INTERVAL, mirror.fetching.deletions.notified()).await;
         check_epoch_jumps(mirrors, mirror).await;
         if let Err(error) = delete_records(mirrors, mirror).await {
-            logging::debug!(mirror = mirror.name, %error, "failed to follow the source's log starts, retrying");
+            tracing::debug!(mirror = mirror.name, %error, "failed to follow the source's log starts, retrying");
         }
         relieve_full_followers(mirrors, mirror).await;
         sleep(PAUSE).await;

@@ -101,7 +101,7 @@ impl LedPartition {
                 marks: self.services.state.marks(&self.key, Some(last.epoch)),
             };
             self.services.state.write(&self.key, stored.clone()).await?;
-        } else if self.services.state.has_marks() {
+        } else {
             self.cut_to_log(&mut stored).await?;
         }
         self.open_tenure(tries.tenure, &stored).await?;
@@ -132,7 +132,7 @@ impl LedPartition {
                 ..*stored
             };
             self.services.state.cut(&self.key, cut).await?;
-            logging::warn!(
+            tracing::warn!(
                 share_partition = ?self.key.to_string(),
                 %old_start_offset,
                 from_offset = %end,

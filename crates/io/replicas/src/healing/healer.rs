@@ -68,9 +68,12 @@ impl Patient {
     /// Checks the suspect segments, and makes one attempt to repair. Returns whether nothing is left to do.
     async fn treat(&mut self, replicas: &Arc<ReplicaManager>) -> bool {
         let partition = Arc::clone(&self.partition);
-        let is_hosted = replicas
-            .partition(partition.id())
-            .is_some_and(|hosted| Arc::ptr_eq(&hosted, &partition));
+        let is_hosted = replicas.hosts(&partition);
+        if is_hosted && partition.lacks_files() {
+            self.report(replicas, &[], None);
+            self.pause();
+            return replicas.replace_vanished(&partition).await;
+        }
         let checked = if is_hosted {
             replicas.check_suspects(&partition).await
         } else {
@@ -154,7 +157,7 @@ impl Patient {
         for damage in damage.iter().filter(|_| self.failures > DIVERGED_ATTEMPTS) {
             if self.logged.insert(damage.offsets.start, true) != Some(true) {
                 repair.report_event("can't repair damaged records", true);
-                logging::error!(
+                tracing::error!(
                     partition = %self.partition.name(), first_offset = %damage.offsets.start,
                     end_offset = %damage.offsets.end, reason = %why, effect = "consumers stop at these offsets",
                     hint = "run klamm cluster describe", "damaged records can't be repaired"
@@ -172,7 +175,7 @@ impl Patient {
             self.logged.insert(damage.offsets.start, is_logged.unwrap_or(false));
             if is_logged.is_none() {
                 has_news = true;
-                logging::warn!(
+                tracing::warn!(
                     partition = %self.partition.name(), segment_base_offset = %damage.segment,
                     byte_position = damage.bytes.start, first_offset = %damage.offsets.start,
                     end_offset = %damage.offsets.end, reason = damage.reason,
@@ -231,7 +234,7 @@ impl ReplicaManager {
     }
 
     /// Stops or resumes the replica's following. While it is stopped, heartbeats report the replica as damaged.
-    async fn step_back(self: &Arc<Self>, partition: &Arc<Partition>, steps_back: bool) {
+    pub(super) async fn step_back(self: &Arc<Self>, partition: &Arc<Partition>, steps_back: bool) {
         if self.shared().damage.set_stepping_back(partition.id(), steps_back) {
             self.follow_anew(partition).await;
         }

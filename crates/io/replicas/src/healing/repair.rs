@@ -145,7 +145,7 @@ impl<'a> Repair<'a> {
             return Err(changed());
         }
         self.replicas.shared().metrics.repaired_segments.inc();
-        logging::info!(partition = %partition.name(), segment_base_offset = %segment, "repaired a damaged segment");
+        tracing::info!(partition = %partition.name(), segment_base_offset = %segment, "repaired a damaged segment");
         if self.skipped.len() > skipped_before {
             self.report_event("gave up damaged records", true);
         } else {
@@ -311,8 +311,7 @@ impl<'a> Repair<'a> {
             }
             (_, Some(refusal)) => Err(refusal),
             (_, None) => Err(Unrepaired::NoCopy {
-                leader_is_silent: leader
-                    .is_some_and(|leader| silent.contains(&leader) && self.copies.can_answer(leader)),
+                leader_is_silent: leader.is_some_and(|leader| silent.contains(&leader)),
                 silent,
             }),
         }

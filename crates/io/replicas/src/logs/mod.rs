@@ -5,6 +5,7 @@
 mod data_directory;
 mod journals;
 mod kept;
+mod last_run;
 mod listing;
 mod loading;
 mod log_manager;
@@ -23,6 +24,7 @@ mod unmounted;
 mod unopened;
 
 pub(crate) use kept::Inspection;
+pub(crate) use log_manager::Place;
 pub use log_manager::{FoundLog, FoundLogs, LogManager};
 pub use log_manager_error::LogManagerError;
 pub use recovery_threads::RecoveryThreads;

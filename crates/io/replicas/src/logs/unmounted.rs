@@ -17,6 +17,22 @@ impl LogManager {
             .collect()
     }
 
+    /// Takes a directory offline that was deleted or unmounted while the broker ran. Returns whether it is still there. Blocks
+    /// on the disk.
+    pub(crate) fn check_present(&self, at: usize) -> bool {
+        let directory = self.open_directory(at);
+        if directory.is_ok_and(|it| matches!(it.meta_properties(), Ok(None))) {
+            self.health(at).fail("its meta.properties is gone");
+        }
+        !self.health(at).is_offline()
+    }
+
+    /// Whether an open log's directory was deleted, so that nothing is left to set aside. Blocks on the disk.
+    pub(crate) fn has_vanished(&self, at: usize, id: TopicIdPartition, name: &types::TopicPartition) -> bool {
+        let directory = self.open_directory(at);
+        !self.is_unopened(at, id) && directory.is_ok_and(|it| matches!(it.has_partition(name), Ok(false)))
+    }
+
     /// Chooses between two logs of the same partition. The log with the higher leader epoch wins, or with equal epochs
     /// the higher end offset. The losing log is set aside, because it may hold the only copy of some records.
     pub(super) fn farther(&self, id: TopicIdPartition, one: FoundLog, other: FoundLog) -> FoundLog {
@@ -31,7 +47,7 @@ impl LogManager {
             let (topic, partition) = (left.topic.clone(), id.partition);
             directory.release_name(&types::TopicPartition { topic, partition });
         }
-        logging::warn!(
+        tracing::warn!(
             ignored_path = %left.log.directory().display(),
             ignored_leader_epoch = left.log.latest_epoch().map(|epoch| epoch.0),
             ignored_log_end_offset = %left.log.log_end_offset(),
@@ -47,7 +63,7 @@ impl LogManager {
             .journal(at)
             .and_then(|it| Ok(it.release(&[(id, &note.partition)])?));
         if let Err(error) = released.and_then(|()| self.set_paths_aside(at, &[(path, note)])) {
-            logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
+            tracing::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
         }
         kept
     }

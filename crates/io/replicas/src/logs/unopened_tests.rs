@@ -56,7 +56,7 @@ fn with_a_log() -> MemoryFileSystem {
     let (name, id) = replica();
     let mut log = logs.create(1, &name, id, LogConfig::default(), NOW).unwrap();
     append(&mut log, 5);
-    let _ = log.advance_log_start(Offset(2), NOW).unwrap();
+    let _ = log.writer().advance_log_start(Offset(2), NOW).unwrap();
     let entry = |offset| CheckpointEntry {
         partition: name.clone(),
         offset,
@@ -174,6 +174,21 @@ fn with_records_in_the_journal() -> MemoryFileSystem {
     disk.open(segment, OpenMode::READ_WRITE).unwrap().set_len(0).unwrap();
     disk.remove_file(Path::new("/two/klamm.incarnation")).unwrap();
     disk
+}
+
+#[test]
+fn a_journal_without_its_head_is_noticed_after_a_start_that_ends_before_the_logs_are_open() {
+    let disk = with_records_in_the_journal();
+    let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+    let open = || LogManager::open(&files, &["/two".into()], None, BrokerId(1), &mut || Uuid::from_u128(9)).unwrap();
+    disk.remove_file(Path::new("/two/klamm.journal")).unwrap();
+    drop(open());
+    disk.kill();
+    let logs = open();
+    assert!(logs.journal(0).unwrap().is_damaged());
+    logs.load(&BootId("boot".to_owned()), NOW, RecoveryThreads::Caller)
+        .unwrap();
+    assert!(disk.exists(Path::new("/two/klamm.journal.0.damaged")).unwrap());
 }
 
 #[test]

@@ -39,7 +39,7 @@ impl ReplicaManager {
         let (replicas, partition) = (Arc::clone(self), Arc::clone(partition));
         tokio::spawn(async move {
             if replicas.must_start_anew(&partition, from) {
-                replicas.set_replica_aside(partition.id(), &reason).await;
+                replicas.set_replica_aside(&partition, &reason).await;
                 return partition.end_keeping(None);
             }
             let (job, copied, directory) = (Arc::clone(&replicas), Arc::clone(&partition), partition.directory());
@@ -48,7 +48,7 @@ impl ReplicaManager {
             if let Some(Err(error)) = &kept
                 && partition.failures.is_due()
             {
-                logging::warn!(partition = %partition.name(), %error, effect = "the replica stays out of sync, and retries",
+                tracing::warn!(partition = %partition.name(), %error, effect = "the replica stays out of sync, and retries",
                     "failed to set the records aside that the leader lacks");
             }
             replicas.report_set_aside();

@@ -13,14 +13,13 @@ use records::{Batch, Tail, batches};
 use rpc::proto::RecordsCopy;
 use storage::{Log, ReadRequest, SetAsideLog};
 use tokio::time::timeout;
-use types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicIdPartition};
+use types::{Backoff, BrokerId, LeaderEpoch, Offset, TopicId, TopicIdPartition};
 
 use super::ReplicaManager;
 use crate::healing::PeerCopies;
 
-/// The pause after a replica hasn't answered. It doubles up to `PAUSE_MAX`.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The pauses after a replica hasn't answered.
+const PAUSES: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 /// The result of a finished check.
 enum Verdict {
@@ -56,15 +55,15 @@ impl History {
 }
 
 pub(super) async fn run(replicas: Arc<ReplicaManager>) {
-    let (mut open, mut pause) = (BTreeMap::new(), PAUSE_MIN);
+    let (mut open, mut pauses) = (BTreeMap::new(), PAUSES);
     loop {
         open = replicas.check_moved_logs(&open).await;
         let news = replicas.has_set_aside.notified();
         if open.is_empty() {
             news.await;
-            pause = PAUSE_MIN;
-        } else if timeout(pause, news).await.is_err() {
-            pause = PAUSE_MAX.min(pause * 2);
+            pauses.reset();
+        } else {
+            let _ = timeout(pauses.next_pause(), news).await;
         }
     }
 }
@@ -177,11 +176,7 @@ impl ReplicaManager {
         (at, log): (usize, &SetAsideLog),
     ) -> Option<RecordsCopy> {
         let from = offsets.start;
-        let mut copy = copies.ask(peer, offsets.clone(), true).await?;
-        if copy.lost_below.is_none() {
-            // Release 0.3 shows its skipped offsets only among all records.
-            copy = copies.ask(peer, offsets, false).await?;
-        }
+        let mut copy = copies.ask(peer, offsets, true).await?;
         let headers = batches(&copy.records, Tail::Whole).flatten().map(|batch| batch.header);
         let skipped: Vec<_> = headers
             .filter(is_filler)
@@ -252,7 +247,7 @@ impl ReplicaManager {
             Some(Ok(Some(removal))) => self.remove_later(at, vec![(delay, removal)]),
             Some(Ok(None)) | None => {}
             Some(Err(error)) => {
-                logging::warn!(%error, effect = "the broker retries", "failed to settle the log of a moved replica");
+                tracing::warn!(%error, effect = "the broker retries", "failed to settle the log of a moved replica");
                 return false;
             }
         }
@@ -261,7 +256,7 @@ impl ReplicaManager {
     }
 }
 
-/// Release 0.3 doesn't tell, so it may have lost all records below its log start offset.
+/// A peer that doesn't tell may have lost all records below its log start offset.
 fn lost_below(copy: &RecordsCopy) -> Offset {
     Offset(copy.lost_below.unwrap_or(copy.log_start_offset))
 }

@@ -172,20 +172,10 @@ impl ReplicaManager {
         }
     }
 
-    /// The directory in which a new replica must be created, if any. If the replica has a log on disk that isn't open
-    /// yet, this is that log's directory (UNOPENED-1). Otherwise it is the one requested with AlterReplicaLogDirs. Also
-    /// increments that directory's partition count.
+    /// The directory that AlterReplicaLogDirs has requested for a new replica, if it can take one.
     pub(super) fn preferred_directory(&self, id: TopicIdPartition, cordoned: &[usize]) -> Option<usize> {
-        if let Some(at) = self.logs.directory_of_unopened(id) {
-            self.logs.take_place(at);
-            return Some(at);
-        }
         let to = self.moves.preferred.lock().remove(&id)?;
-        if self.logs.health(to).is_offline() || cordoned.contains(&to) {
-            return None;
-        }
-        self.logs.take_place(to);
-        Some(to)
+        (!self.logs.health(to).is_offline() && !cordoned.contains(&to)).then_some(to)
     }
 
     /// Stops all moves. Waits up to 10 s for a future replica that is replacing the current log.
@@ -215,11 +205,9 @@ impl ReplicaManager {
     }
 
     fn still_moves(&self, moving: &Move) -> bool {
-        let hosted = self.partition(moving.partition.id());
-        let is_here = hosted.is_some_and(|hosted| Arc::ptr_eq(&hosted, &moving.partition));
         let health = self.logs.health(moving.to);
         let is_welcome = !health.is_offline() && !health.is_full();
-        is_here && is_welcome && !moving.is_cancelled(self)
+        self.hosts(&moving.partition) && is_welcome && !moving.is_cancelled(self)
     }
 
     /// Waits for disk work that uses two data directories; `None` if either directory goes offline first.
@@ -305,13 +293,13 @@ impl ReplicaManager {
                 Some((back, Err(error))) => {
                     self.warn_of_failure(moving, from, &error);
                     if matches!(error, RelocationError::Unknown(_)) {
-                        return self.give_up_replica(moving);
+                        return self.mark_offline([partition.id()]);
                     }
                     return self.abandon(moving, back).await;
                 }
                 // A directory went offline, so it is unknown whether the future replica replaced the current log. Take
                 // the replica offline.
-                None => return self.give_up_replica(moving),
+                None => return self.mark_offline([partition.id()]),
             }
         }
     }
@@ -333,7 +321,7 @@ impl ReplicaManager {
     }
 
     fn warn_of_failure(&self, moving: &Move, from: usize, error: &dyn std::fmt::Display) {
-        logging::warn!(
+        tracing::warn!(
             partition = %moving.partition.name(),
             old_directory = %self.logs.path(from).display(),
             new_directory = %self.logs.path(moving.to).display(),
@@ -345,7 +333,7 @@ impl ReplicaManager {
     async fn abandon(&self, moving: &Move, copy: LogCopy) {
         let abandoned = self.pool_of(moving.to).run(move || copy.abandon());
         if let Some(Err(error)) = self.unless_offline(moving.to, abandoned).await {
-            logging::warn!(partition = %moving.partition.name(), %error, effect = "the next startup retries",
+            tracing::warn!(partition = %moving.partition.name(), %error, effect = "the next startup retries",
                 "failed to delete an abandoned future replica");
         }
     }
@@ -387,14 +375,14 @@ impl ReplicaManager {
     async fn leave(self: &Arc<Self>, moving: &Move, from: usize, name: TopicPartition, flushes: FlushesEnd) {
         let (to, partition) = (moving.to, &moving.partition);
         let paths = (self.logs.path(from).display(), self.logs.path(to).display());
-        logging::info!(partition = %name, old_directory = %paths.0, new_directory = %paths.1,
+        tracing::info!(partition = %name, old_directory = %paths.0, new_directory = %paths.1,
             "moved a replica to another log directory");
         if !self.logs.health(to).is_offline() {
             let (replicas, topic_id) = (Arc::clone(self), partition.id().topic_id);
             let retire = move || {
                 flushes.run();
                 if let Err(error) = replicas.write_checkpoints(from) {
-                    logging::warn!(partition = %name, %error, "failed to update the old log directory's checkpoint files");
+                    tracing::warn!(partition = %name, %error, "failed to update the old log directory's checkpoint files");
                 }
                 replicas.logs.retire(from, &[(name, topic_id)])
             };
@@ -413,14 +401,6 @@ impl ReplicaManager {
         {
             self.fetchers.follow(partition, leader, registration.leader_epoch);
         }
-    }
-
-    fn give_up_replica(&self, moving: &Move) {
-        let id = moving.partition.id();
-        self.hosted.write().remove(&id);
-        self.mark_offline(vec![id]);
-        self.fetchers.unfollow(id);
-        moving.partition.give_up();
     }
 
     async fn throttle(&self, moving: &Move, copied: u64) {

@@ -9,7 +9,7 @@ use storage::testing::MemoryFileSystem;
 use storage::{FileSystem, LogConfig, OpenMode};
 use tokio::task::yield_now;
 use tokio::time::timeout;
-use types::{BrokerId, Offset, PartitionIndex, TimestampMs, TopicId, TopicName, Uuid};
+use types::{BrokerId, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, TopicName, Uuid};
 
 use super::*;
 use crate::BlockingPool;
@@ -46,7 +46,8 @@ fn log_end(lone: &LoneReplicas) -> Offset {
 async fn a_log_that_is_set_aside_is_reported_until_its_directory_is_gone() {
     let disk = with_log(topic_id_of("a"));
     let lone = start(&["a"], &disk).await;
-    assert!(lone.replicas.set_replica_aside(first_of(topic_id_of("a")), "why").await);
+    let replica = lone.replicas.partition(first_of(topic_id_of("a"))).unwrap();
+    assert!(lone.replicas.set_replica_aside(&replica, "why").await);
     assert_eq!(log_end(&lone), Offset::ZERO);
     let findings = lone.shared.findings.all();
     assert!(findings[0].path.ends_with("-stray") && findings[0].reason == "why");
@@ -122,7 +123,13 @@ async fn a_topic_that_is_missing_in_a_snapshot_is_set_aside() {
     let lone = start(&["a"], &with_log(topic_id_of("a"))).await;
     let delta = ImageDelta::between(&image(&["a"]), &image(&[]));
     lone.replicas.apply(&Arc::new(image(&[])), &delta).await;
-    assert_record_is_aside(&lone);
+    // The empty log tells a rescue that the topic had two partitions.
+    assert!(
+        matches!(sizes_aside(&lone)[..], [bytes, 0] if bytes > 0),
+        "{:?}",
+        sizes_aside(&lone)
+    );
+    assert_eq!(lone.shared.findings.count(FindingKind::LogSetAside), 2);
 }
 
 #[tokio::test]

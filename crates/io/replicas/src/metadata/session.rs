@@ -13,14 +13,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use metadata::levels::Level;
 use metadata::proto::{MetadataPosition, RegisterBrokerRequest};
 use rpc::proto::broker_to_controller::Message as ToController;
 use rpc::proto::controller_to_broker::Message as FromController;
-use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, SessionHello, SessionRefused};
-use rpc::{Link, LinkReceiver, Network, PeerAddress, PeerIdentity, name_lag};
+use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, QuorumStatusCall, SessionHello, SessionRefused};
+use rpc::{LevelWait, Link, LinkReceiver, Network, PeerAddress, PeerIdentity, name_lag};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
-use types::{BrokerEpoch, ClusterId, ErrorCode, MetadataOffset};
+use types::{Backoff, BrokerEpoch, ClusterId, ErrorCode, MetadataOffset};
 
 use super::ControllerClient;
 use super::applier::Applier;
@@ -76,6 +77,8 @@ pub struct BrokerSession {
     refused_addresses: BTreeSet<String>,
     search: ControllerSearch,
     openings: SessionOpenings,
+    /// `None` once a controller has reported a level that isn't old.
+    level_wait: Option<LevelWait>,
 }
 
 enum Ended {
@@ -115,6 +118,7 @@ impl BrokerSession {
             refused_addresses: BTreeSet::new(),
             search: ControllerSearch::default(),
             openings: SessionOpenings::default(),
+            level_wait: Some(LevelWait::default()),
         }
     }
 
@@ -126,7 +130,7 @@ impl BrokerSession {
 
     /// Keeps a session open until the controller rejects this process.
     pub async fn run(mut self) {
-        let mut pause = RETRY_PAUSE;
+        let mut backoff = Backoff::new(RETRY_PAUSE, RETRY_PAUSE_MAX);
         loop {
             let candidates = self.controllers.candidates();
             let mut strangers = Vec::new();
@@ -143,8 +147,8 @@ impl BrokerSession {
                             return self.reject(code, message);
                         }
                     }
-                    Ended::Retry if began.elapsed() > RETRY_PAUSE_MAX => pause = RETRY_PAUSE,
-                    Ended::Opening => pause = RETRY_PAUSE,
+                    Ended::Retry if began.elapsed() > RETRY_PAUSE_MAX => backoff.reset(),
+                    Ended::Opening => backoff.reset(),
                     Ended::Retry => {}
                 }
             }
@@ -156,13 +160,12 @@ impl BrokerSession {
                 for address in &candidates {
                     self.network.resolve_again(address);
                 }
-                logging::warn!(
+                tracing::warn!(
                     errors_by_controller = controllers,
                     "no active controller found, trying again"
                 );
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(RETRY_PAUSE_MAX);
+            sleep(backoff.next_pause()).await;
         }
     }
 
@@ -173,7 +176,7 @@ impl BrokerSession {
         if is_registered || !std::mem::take(&mut self.broker.accepts_metadata_loss) {
             return false;
         }
-        logging::warn!(
+        tracing::warn!(
             reason,
             effect = "the broker sets all its logs aside",
             hint = "run `klamm log rescue`, and remove klamm.accept.metadata.loss",
@@ -234,7 +237,12 @@ impl BrokerSession {
                 self.controllers.note_not_active(&answer);
                 return Ended::Retry;
             }
-            Some(FromController::Refused(refused)) => return self.on_refused(address, &refused),
+            Some(FromController::Refused(refused)) => {
+                if epoch == BrokerEpoch::NONE && self.may_be_for_old_level(address, &refused).await {
+                    return Ended::Retry;
+                }
+                return self.on_refused(address, &refused);
+            }
             _ => {
                 self.search.failed(address, "gave no response");
                 return Ended::Retry;
@@ -258,11 +266,43 @@ impl BrokerSession {
             state.broker_epoch = Some(epoch);
             state.open = true;
         });
-        logging::info!(controller = %address, broker_epoch = %epoch, "opened the session with the active controller");
+        tracing::info!(controller = %address, broker_epoch = %epoch, "opened the session with the active controller");
         let every = Duration::from_millis(u64::from(accepted.heartbeat_interval_ms.max(10)));
         let ended = self.serve(address, tx, rx, every).await;
         self.state.send_modify(|state| state.open = false);
         ended
+    }
+
+    /// Whether an old format level may have caused the refusal of the registration (LEVEL-1). Another node may have had the
+    /// level raised since. So only a refusal that follows the report of a served level is final.
+    async fn may_be_for_old_level(&mut self, address: &PeerAddress, refused: &SessionRefused) -> bool {
+        let is = |code: ErrorCode| refused.error_code == i32::from(code.code());
+        let is_suspect = is(ErrorCode::UnsupportedVersion) || is(ErrorCode::NotController);
+        let Some(wait) = self.level_wait.as_ref().filter(|_| is_suspect) else {
+            return false;
+        };
+        let call = QuorumStatusCall {
+            header: Some(self.identity.header(BrokerEpoch::NONE)),
+            ..QuorumStatusCall::default()
+        };
+        let Ok(status) = self.network.quorum_status(address, call, REGISTER_TIMEOUT).await else {
+            return true;
+        };
+        match status.level.map(Level) {
+            Some(level) if level < Level::OLDEST => {
+                self.search = ControllerSearch::default();
+                self.state
+                    .send_if_modified(|state| !std::mem::replace(&mut state.has_met_old_level, true));
+                if is(ErrorCode::NotController) {
+                    wait.warn(level, &refused.message);
+                } else {
+                    wait.ask_for_raise(self.network.as_ref(), &self.identity, address, &status)
+                        .await;
+                }
+            }
+            Some(_) | None => self.level_wait = None,
+        }
+        true
     }
 
     fn on_refused(&mut self, address: &PeerAddress, refused: &SessionRefused) -> Ended {
@@ -275,7 +315,7 @@ impl BrokerSession {
                 if self.state.borrow().broker_epoch.is_none()
                     && self.search.duplicate_for(address) < self.broker.duplicate_wait =>
             {
-                logging::debug!(message, "registration refused, trying again");
+                tracing::debug!(message, "registration refused, trying again");
                 Ended::Retry
             }
             ErrorCode::InconsistentClusterId => Ended::Stranger(message.to_owned()),
@@ -284,7 +324,7 @@ impl BrokerSession {
             | ErrorCode::UnsupportedVersion
             | ErrorCode::DuplicateBrokerRegistration => Ended::Rejected(code, message.to_owned()),
             _ => {
-                logging::warn!(
+                tracing::warn!(
                     error_code = %code,
                     reason = message,
                     "the controller refused this broker's session, trying again"
@@ -299,7 +339,7 @@ impl BrokerSession {
             if self.refused_addresses.len() < self.broker.registration.listeners.len()
                 && self.refused_addresses.insert(address.clone())
             {
-                logging::warn!(
+                tracing::warn!(
                     address,
                     hint = "check advertised.listeners",
                     "the active controller can't reach this broker's advertised address"
@@ -316,11 +356,10 @@ impl BrokerSession {
         let shared = self.publisher.shared();
         // A replica is noted as lost before the metadata offset rises, so the offset is read first (EMPTY-1).
         let applied_offset = self.publisher.applied().0;
-        let (damaged_replicas, lost_replicas) = shared.damage.to_report(&shared.image.load(), shared.local);
         Heartbeat {
             applied_offset,
-            damaged_replicas,
-            lost_replicas,
+            damaged_replicas: shared.damage.to_report(&shared.image.load(), shared.local),
+            lost_replicas: replicas.lost_to_report(),
             want_shutdown: *self.shutdown.borrow(),
             oldest_pending_write_ms: u64::try_from(pending.as_millis()).unwrap_or(u64::MAX),
             log_ends: self.publisher.log_end_reports(),
@@ -430,7 +469,7 @@ impl BrokerSession {
                 silent_beats = 0;
             }
             if every * silent_beats > every * UNANSWERED_BEATS + slack.max(self.identity.delays().own_slack()) {
-                logging::info!(
+                tracing::info!(
                     unanswered_heartbeats = silent_beats,
                     effect = "the broker tries the other controllers",
                     "the active controller doesn't answer heartbeats"

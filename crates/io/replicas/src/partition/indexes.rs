@@ -23,7 +23,7 @@ impl Partition {
         if state.retired {
             return Ok(());
         }
-        state.log.install_indexes(&mut rebuilt)
+        state.log_writer().install_indexes(&mut rebuilt)
     }
 
     /// Checks the segments in which a read or the startup has met a missing or wrong index. Blocks on the disk.
@@ -36,7 +36,7 @@ impl Partition {
                 Err(error) if error.is_passing() => {}
                 Err(error) => {
                     self.report_fault(&error);
-                    logging::warn!(partition = %self.name(), %error, "failed to rebuild a segment's indexes");
+                    tracing::warn!(partition = %self.name(), %error, "failed to rebuild a segment's indexes");
                 }
             }
         }

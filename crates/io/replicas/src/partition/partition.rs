@@ -6,7 +6,6 @@
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use logging::Reminder;
@@ -33,7 +32,6 @@ use super::stall::StallMark;
 use super::tiered::TierState;
 use super::truncation::Lowerings;
 use super::wakes::{Waiter, Wakes};
-use super::writer::{WAIT_IN_PLACE, handed_over};
 use crate::broker_shared::BrokerShared;
 use crate::metrics::{ReplicaMetrics, TopicTraffic};
 
@@ -87,6 +85,8 @@ pub struct Partition {
     pub(super) long_waits: AtomicUsize,
     /// Set when the replica is dropped after a disk failure. Threads then stop waiting for `writer` (WRITER-2).
     pub(super) given_up: AtomicBool,
+    /// Set when a file or the directory of the log turns out to be deleted.
+    pub(super) lacks_files: AtomicBool,
     /// Set when the replica is removed. Its directory is then renamed, and the old paths may belong to a new topic.
     pub(super) removed: AtomicBool,
     /// See [`Partition::is_behind`].
@@ -113,6 +113,7 @@ pub struct Partition {
     state: Mutex<State>,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct State {
     pub(super) role: Role,
     pub(super) log: Box<Log>,
@@ -150,6 +151,8 @@ pub(super) struct State {
     /// The log start offset in the checkpoint file.
     pub(super) checkpointed_log_start: Offset,
     pub(super) lowerings: Lowerings,
+    /// Whether the log is truncated in memory, but not yet on the disk. `offsets` stays as it was until then.
+    pub(super) is_truncating: bool,
     /// On a follower: whether replication advances.
     pub(super) progress: FollowProgress,
     /// On a follower: whether a task is setting records aside that the leader lacks (KEPT-1).
@@ -242,6 +245,7 @@ impl Partition {
             retention: RetentionPoints::default(),
             checkpointed_log_start: log.log_start_offset(),
             lowerings: Lowerings::default(),
+            is_truncating: false,
             progress: FollowProgress::default(),
             is_keeping: false,
             unclean_epoch: LeaderEpoch::NONE,
@@ -281,6 +285,7 @@ impl Partition {
             writer: Mutex::new(()),
             long_waits: AtomicUsize::new(0),
             given_up: AtomicBool::new(false),
+            lacks_files: AtomicBool::new(false),
             behind: AtomicBool::new(false),
             turn: AtomicU64::new(0),
             uncleanable: AtomicBool::new(false),
@@ -313,14 +318,9 @@ impl Partition {
         Arc::clone(&self.shared.metrics)
     }
 
+    /// Takes the partition's lock. Any thread may, because no holder waits for a disk (WRITER-1).
     pub(super) fn lock(&self) -> StateGuard<'_> {
-        // A roll or a truncation holds the lock while it waits for the disk (WRITER-3).
-        let state = self.state.try_lock_for(WAIT_IN_PLACE);
-        StateGuard::new(state.unwrap_or_else(|| handed_over(|| self.state.lock())), self)
-    }
-
-    pub(super) fn try_lock_for(&self, wait: Duration) -> Option<StateGuard<'_>> {
-        Some(StateGuard::new(self.state.try_lock_for(wait)?, self))
+        StateGuard::new(self.state.lock(), self)
     }
 
     /// Offsets and role.
@@ -337,8 +337,8 @@ impl Partition {
         }
     }
 
-    /// The replica's offsets and role for metrics. They are read without the partition's lock, because a write to a
-    /// hanging disk may hold that lock.
+    /// The replica's offsets and role for metrics. They are read without the partition's lock, so that a scrape
+    /// delays no request.
     pub fn gauges(&self) -> ReplicaGauges {
         self.gauges.load()
     }
@@ -437,24 +437,6 @@ impl Partition {
     #[must_use]
     pub fn health(&self) -> Arc<DirectoryHealth> {
         self.health.load_full()
-    }
-
-    /// Takes the data directory offline after a storage fault (see "promise DISK" in `docs/reference/promises.md`). A
-    /// full disk doesn't count as a fault. Damaged records don't either: they are reported to the healer.
-    pub(crate) fn report_fault(&self, error: &storage::LogError) {
-        if let Some(segment) = error.damaged_segment() {
-            return self.shared.damage.suspect(self.id, Some(segment));
-        }
-        let health = self.health.load();
-        // An error in another data directory is ignored. It comes from a read that was prepared before the log moved to
-        // its current directory.
-        let is_elsewhere = error.path().is_some_and(|path| !path.starts_with(health.path()));
-        let is_renamed = error.is_not_found() && self.is_removed();
-        if error.is_storage_fault() && !is_elsewhere && !is_renamed {
-            health.fail(&error.to_string());
-        } else if error.is_passing() && !error.is_full() {
-            self.shared.warn_of_limit(error);
-        }
     }
 
     /// Whether the replica was removed. Work on its files must end.

@@ -2,21 +2,17 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use partition::{FollowerState, IsrChange, LeaderState, LeadershipStart};
 use types::{BrokerId, LeaderEpoch, Offset};
 
-use metadata::levels::Level;
 use metadata::{LeaderRecovery, Mirroring, PartitionRegistration};
 
 use super::PartitionSettings;
+use super::gauges::StateGuard;
 use super::partition::{Partition, Role, State};
 use super::progress::FollowProgress;
 use super::wakes::Wakes;
-
-/// How long `give_up` waits for the partition's lock before it assumes that a hanging write holds the lock.
-const GIVE_UP_WAIT: Duration = Duration::from_millis(50);
 
 /// A replica's role after new metadata of its partition was applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -180,7 +176,7 @@ impl Partition {
         if state.mirroring != Mirroring::Never {
             leader.lead_mirror();
         }
-        logging::debug!(partition = %self.name(), epoch = %registration.leader_epoch,
+        tracing::debug!(partition = %self.name(), epoch = %registration.leader_epoch,
             log_end_offset = %state.log.log_end_offset(), "became leader");
         state.role = Role::Leader(Box::new(leader));
         self.share_log_start(state);
@@ -188,12 +184,10 @@ impl Partition {
         (wakes, RoleChange::Leads { newly: true })
     }
 
-    /// Keeps the replicas that are being added out of the effective min ISR. A controller of 0.2 counts them, and may have
-    /// left an ELR, whose members must not miss a committed record (HW).
+    /// Keeps the replicas that are being added out of the effective min ISR. The exception is a partition with an ELR,
+    /// whose members must not miss a committed record (HW).
     fn note_adding(&self, state: &mut State, registration: &PartitionRegistration) -> Wakes {
-        let applies = !registration.adding.is_empty()
-            && registration.elr.is_empty()
-            && self.shared.image.load().level() >= Level::BALANCE;
+        let applies = !registration.adding.is_empty() && registration.elr.is_empty();
         match &mut state.role {
             Role::Leader(leader) if applies => {
                 let effects = leader.on_adding(registration.adding.len());
@@ -230,15 +224,12 @@ impl Partition {
         self.run(wakes);
     }
 
-    /// Stops this replica from leading or following, because its log directory failed. If a hanging write holds the
-    /// lock, waiting requests aren't answered and end at their own deadlines.
+    /// Stops this replica from leading or following, because its log directory failed.
     pub fn give_up(&self) {
         self.given_up.store(true, Ordering::Release);
+        let wakes = self.lock().retire();
         self.log_starts.notify_waiters();
-        let wakes = self.try_lock_for(GIVE_UP_WAIT).map(|mut state| state.retire());
-        if let Some(wakes) = wakes {
-            self.run(wakes);
-        }
+        self.run(wakes);
     }
 
     /// Applies a changed topic configuration.
@@ -270,11 +261,12 @@ impl State {
     pub(super) fn acknowledgeable_end(&self) -> Offset {
         let waits_for_sync = self.settings.log.acknowledges_synced_end() || self.promise.is_binding();
         let waits_for_sync = waits_for_sync && !bugs::is_planted(bugs::Bug::AckBeforeWrite);
-        if waits_for_sync {
+        let end = if waits_for_sync {
             self.log.durable_end()
         } else {
             self.log.log_end_offset()
-        }
+        };
+        self.log.unindexed_from().map_or(end, |from| from.min(end))
     }
 
     fn current_role(&self, local: BrokerId, registration: &PartitionRegistration) -> RoleChange {
@@ -287,38 +279,6 @@ impl State {
             },
             (Role::Follower(_), _) => RoleChange::Leaderless,
         }
-    }
-
-    fn follow(&mut self, registration: &PartitionRegistration) -> (Wakes, RoleChange) {
-        let unchanged = matches!(&self.role, Role::Follower(follower)
-            if follower.leader_epoch == registration.leader_epoch && follower.leader == registration.leader);
-        let mut wakes = Wakes::default();
-        if unchanged {
-            // This follower may have left the ISR. Wake its waiting fetches, because their consumers must then fetch
-            // from the leader.
-            wakes.readers = std::mem::take(&mut self.readers);
-        } else {
-            let high_watermark = self.high_watermark();
-            wakes = self.leave_role();
-            self.log.forget_epochs_without_records();
-            if bugs::is_planted(bugs::Bug::TruncateByHighWatermark) {
-                let _ = self.log.truncate_to(high_watermark, types::TimestampMs(0));
-            }
-            self.role = Role::Follower(FollowerState::new(
-                registration.leader_epoch,
-                registration.leader,
-                high_watermark,
-            ));
-        }
-        let change = match registration.leader {
-            Some(leader) => RoleChange::Follows {
-                leader,
-                leader_epoch: registration.leader_epoch,
-                unchanged,
-            },
-            None => RoleChange::Leaderless,
-        };
-        (wakes, change)
     }
 
     fn retire(&mut self) -> Wakes {
@@ -342,5 +302,39 @@ impl State {
             readers: std::mem::take(&mut self.readers),
             ..Wakes::default()
         }
+    }
+}
+
+impl StateGuard<'_> {
+    fn follow(&mut self, registration: &PartitionRegistration) -> (Wakes, RoleChange) {
+        let unchanged = matches!(&self.role, Role::Follower(follower)
+            if follower.leader_epoch == registration.leader_epoch && follower.leader == registration.leader);
+        let mut wakes = Wakes::default();
+        if unchanged {
+            // This follower may have left the ISR. Wake its waiting fetches, because their consumers must then fetch
+            // from the leader.
+            wakes.readers = std::mem::take(&mut self.readers);
+        } else {
+            let high_watermark = self.high_watermark();
+            wakes = self.leave_role();
+            self.log.forget_epochs_without_records();
+            self.role = Role::Follower(FollowerState::new(
+                registration.leader_epoch,
+                registration.leader,
+                high_watermark,
+            ));
+            if bugs::is_planted(bugs::Bug::TruncateByHighWatermark) {
+                let _ = self.log_writer().truncate_to(high_watermark, types::TimestampMs(0));
+            }
+        }
+        let change = match registration.leader {
+            Some(leader) => RoleChange::Follows {
+                leader,
+                leader_epoch: registration.leader_epoch,
+                unchanged,
+            },
+            None => RoleChange::Leaderless,
+        };
+        (wakes, change)
     }
 }

@@ -1,8 +1,8 @@
 //! The writer lock of a partition's log, and the write of an append's bytes.
 //!
 //! WRITER-1: every change of the log's files happens under the writer lock, which is taken before the partition's lock.
-//! An append writes its bytes under the writer lock alone. So a hanging disk blocks the partition's other writers, but
-//! not reads, acknowledgements, metadata updates or heartbeats.
+//! The calls to the disk run under the writer lock alone (`LogWriter` of `storage`). So a hanging disk blocks the
+//! partition's other writers, but not reads, acknowledgements, metadata updates or heartbeats.
 //!
 //! WRITER-2: a wait for the writer lock ends when the log directory goes offline, or when the broker drops the replica
 //! after a disk failure.
@@ -13,6 +13,8 @@
 //!
 //! WRITER-4: appends first wait for [`Partition::disk_ready`], which takes no thread. So a slow disk, a writer lock that
 //! is held for long, or a lack of CPU doesn't turn each connection into a thread.
+//!
+//! WRITER-5: a task that a writer has woken doesn't wait for the writer's disk.
 
 use std::sync::LazyLock;
 use std::sync::atomic::Ordering;
@@ -20,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
-use storage::{BegunAppend, LogError};
+use storage::LogError;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::time::{sleep, timeout};
 use types::TimestampMs;
@@ -30,9 +32,9 @@ use super::partition::{Partition, State};
 use crate::blocking::CORES;
 use crate::write_gate::{Appender, WriteGate};
 
-/// A thread waits this long for a lock before it hands its tasks to another thread. The holder has usually only lost its
+/// A thread waits this long for the writer lock before it hands its tasks to another thread. The holder has usually only lost its
 /// core, and another thread would make that worse.
-pub(super) const WAIT_IN_PLACE: Duration = Duration::from_millis(5);
+const WAIT_IN_PLACE: Duration = Duration::from_millis(5);
 /// How often a wait for the writer lock checks whether the directory is offline.
 const PATIENCE: Duration = Duration::from_millis(100);
 /// Maximum number of async runtime threads that may be blocked in log writes at once. The runtime must have more
@@ -57,23 +59,38 @@ pub(super) enum NotWritten {
 pub(super) enum Written<T> {
     /// The batches are in the log.
     Done(T),
-    /// The replica's role (leader or follower) ended during the write, so the append was abandoned.
+    /// The replica's role (leader or follower) ended during the write, so the append was abandoned. Its
+    /// first batches may be in the log, if it has a gap or needs several segments.
     Deposed,
 }
 
 /// Runs work that may block, after moving this thread's other async tasks to another thread.
 pub(crate) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
-    let threads = Handle::try_current().is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread);
-    if threads {
+    if threaded_runtime().is_some() {
         tokio::task::block_in_place(work)
     } else {
         work()
     }
 }
 
+/// Lets other threads run the task that this one has woken last (WRITER-5). tokio keeps that task in a slot that only
+/// this thread reads. An empty task takes the slot, and so moves it to the queue. Nothing shows that a disk stalls before
+/// the first call hangs.
+pub(super) fn share_woken_task() {
+    if let Some(runtime) = threaded_runtime() {
+        runtime.spawn(async {});
+    }
+}
+
+fn threaded_runtime() -> Option<Handle> {
+    Handle::try_current()
+        .ok()
+        .filter(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread)
+}
+
 impl Partition {
     pub(super) fn gate(&self) -> &WriteGate {
-        &self.shared.gates[self.directory()]
+        &self.shared.directories[self.directory()].gate
     }
 
     /// Waits until the log's directory has room for an append of this size (GATE-1), and a thread for it (WRITER-4).
@@ -114,22 +131,6 @@ impl Partition {
         self.gate().is_open(&self.health.load())
     }
 
-    /// Whether a call to a stalled disk holds the partition's lock. It doesn't wait for a disk.
-    pub(crate) fn is_stuck(&self) -> bool {
-        self.health.load().is_stalled() && self.try_lock_for(WAIT_IN_PLACE).is_none()
-    }
-
-    /// Waits until the partition's lock is free. Returns false if the directory stalls or fails first.
-    pub(crate) async fn is_responsive(&self) -> bool {
-        while self.try_lock_for(WAIT_IN_PLACE).is_none() {
-            if self.health.load().is_stalled() || self.is_lost() {
-                return false;
-            }
-            sleep(PATIENCE).await;
-        }
-        true
-    }
-
     /// Whether the metadata names this broker as the leader. It takes no lock.
     #[must_use]
     pub fn is_named_leader(&self) -> bool {
@@ -139,7 +140,7 @@ impl Partition {
             .is_some_and(|it| it.leader == Some(self.shared.local))
     }
 
-    fn is_lost(&self) -> bool {
+    pub(super) fn is_lost(&self) -> bool {
         self.health.load().is_offline() || self.given_up.load(Ordering::Acquire)
     }
 
@@ -193,7 +194,7 @@ impl Partition {
         batches: &[Bytes],
         now: TimestampMs,
         state: StateGuard<'a>,
-        has_role: impl FnOnce(&State) -> bool,
+        has_role: impl Fn(&State) -> bool,
     ) -> Result<Written<StateGuard<'a>>, NotWritten> {
         let (gate, health) = (self.gate(), self.health.load());
         let write = || {
@@ -212,10 +213,10 @@ impl Partition {
 
     fn write_blocking<'a>(
         &self,
-        batches: &[Bytes],
+        mut batches: &[Bytes],
         now: TimestampMs,
         mut state: StateGuard<'a>,
-        has_role: impl FnOnce(&State) -> bool,
+        has_role: impl Fn(&State) -> bool,
     ) -> Result<Written<StateGuard<'a>>, NotWritten> {
         // A full directory accepts no records, so that its remaining space is left for checkpoint files.
         if state.health.is_full() {
@@ -226,18 +227,29 @@ impl Partition {
             self.shared.checkpoint_soon(self.directory());
             return Err(NotWritten::AwaitsCheckpoint);
         }
-        let pending = match state.log.begin_append(batches, now) {
-            Ok(BegunAppend::Done) => return Ok(Written::Done(state)),
-            Ok(BegunAppend::Pending(pending)) => pending,
-            Err(error) => return Err(self.not_written(error)),
-        };
-        let written = state.unlocked(|| pending.write());
-        if !has_role(&state) {
-            let abandoned = state.log.abandon_append(pending);
-            return abandoned.map(|()| Written::Deposed).map_err(NotWritten::Failed);
+        while let Some(pending) = (state.log_writer().begin_append(batches, now)).map_err(|it| self.not_written(it))? {
+            batches = batches.get(pending.batch_count()..).unwrap_or_default();
+            let written = state.unlocked(|| pending.write());
+            if !has_role(&state) {
+                let abandoned = state.log_writer().abandon_append(pending);
+                return abandoned.map(|()| Written::Deposed).map_err(NotWritten::Failed);
+            }
+            let finished = state.log_writer().finish_append(pending, written);
+            finished.map_err(|error| self.not_written(error))?;
+            if batches.is_empty() && state.log.unindexed_from().is_none() {
+                break;
+            }
+            // Others see these batches before the caller does, so a leader must know of them.
+            let grown = state.on_log_grown().unwrap_or_default();
+            state.unlocked(|| self.run(grown));
+            state.log_writer().index_gaps().map_err(NotWritten::Failed)?;
+            self.request_flush(state.sync_due());
+            let acknowledged = state.on_synced();
+            state.unlocked(|| self.run(acknowledged));
+            if !has_role(&state) {
+                return Ok(Written::Deposed);
+            }
         }
-        let finished = state.log.finish_append(pending, written);
-        finished.map_err(|error| self.not_written(error))?;
         Ok(Written::Done(state))
     }
 

@@ -7,11 +7,11 @@ use ::tier::points::point_maker;
 use ::tier::proto::RoundReply;
 use ::tier::proto::round_call::Step;
 use futures::future::{BoxFuture, ready};
-use metadata::levels::Level;
 use metadata::proto::{MakePointRequest, MakePointResponse};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use types::Backoff;
 
 use super::calls::Peer;
 use super::failure::Failure;
@@ -19,7 +19,7 @@ use super::worker::Points;
 use crate::Tier;
 
 /// The first and the longest pause between two attempts.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 
 /// A request, with the way back.
 #[derive(Debug)]
@@ -87,11 +87,10 @@ pub(super) async fn make(
     request: MakePointRequest,
     attempts: usize,
 ) -> MakePointResponse {
-    let (mut last, mut pause) = (failed(&Failure::TimedOut), PAUSES.0);
+    let (mut last, mut backoff) = (failed(&Failure::TimedOut), BACKOFF);
     let asking = async {
         for left in (0..attempts).rev() {
             let made = ask_maker(tier, step(request)).await;
-            let is_refused = matches!(made, Err(Failure::OldLevel(_)));
             let written_ms = last.time_ms;
             last = made.unwrap_or_else(|failure| failed(&failure));
             let is_written = last.time_ms != 0;
@@ -102,11 +101,10 @@ pub(super) async fn make(
             if !is_written {
                 last.time_ms = written_ms;
             }
-            if last.failure.is_empty() || (is_held && is_written) || is_refused || left == 0 {
+            if last.failure.is_empty() || (is_held && is_written) || left == 0 {
                 return;
             }
-            sleep(pause).await;
-            pause = PAUSES.1.min(pause * 2);
+            sleep(backoff.next_pause()).await;
         }
     };
     let _ = timeout(Duration::from_millis(request.timeout_ms.into()), asking).await;
@@ -116,9 +114,6 @@ pub(super) async fn make(
 async fn ask_maker(tier: &Arc<Tier>, step: Step) -> Result<MakePointResponse, Failure> {
     let image = tier.image();
     let maker = point_maker(&image).ok_or(Failure::NoMaker)?;
-    if image.level() < Level::HOSTS && maker != tier.replicas.shared().local {
-        return Err(Failure::OldLevel(maker));
-    }
     let reply = Peer::open(tier, maker).await?.call(step).await?;
     reply.made.ok_or(Failure::Silent)
 }

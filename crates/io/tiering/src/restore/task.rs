@@ -9,6 +9,7 @@ use ::tier::proto::Point;
 use futures::FutureExt;
 use replicas::{FaultSink, Partition};
 use tokio::time::timeout;
+use types::Backoff;
 
 use super::replica::{RestoredReplica, Urgency};
 use super::{room, wave};
@@ -22,7 +23,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Ends when no partition of the cluster waits for its records.
 pub(crate) async fn run(tier: Arc<Tier>, has_authorizer: bool, faults: FaultSink) {
-    let (mut changes, mut pause) = (tier.publisher.subscribe(), PAUSE);
+    let (mut changes, mut backoff) = (tier.publisher.subscribe(), Backoff::new(PAUSE, PAUSE_MAX));
     // The publisher owns the sender, so waiting can't fail.
     let _ = changes.wait_for(|_| tier.image().cluster_id().is_some()).await;
     loop {
@@ -46,8 +47,7 @@ pub(crate) async fn run(tier: Arc<Tier>, has_authorizer: bool, faults: FaultSink
             continue;
         }
         attempt(&tier, &restore.point, waiting).await;
-        let _ = timeout(pause, tier.skips.agreed.notified()).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        let _ = timeout(backoff.next_pause(), tier.skips.agreed.notified()).await;
     }
 }
 
@@ -56,7 +56,7 @@ async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) {
     let point: Point = match tier.until_answered(|| bucket::load(&*tier.bucket, name)).await {
         Ok(point) => point,
         Err(error) => {
-            logging::warn!(%error, hint = "put the object back, or restore an earlier point", "the restore point is lost");
+            tracing::warn!(%error, hint = "put the object back, or restore an earlier point", "the restore point is lost");
             return tier.report(SUBJECT, Some(format!("{SUBJECT} waits, because {error}")));
         }
     };
@@ -79,7 +79,7 @@ async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) {
         };
         while !replicas.is_empty() {
             if urgency == Urgency::Large {
-                logging::warn!(
+                tracing::warn!(
                     partition_count = replicas.len(),
                     hint = "to serve ordinary topics at once, empty the disks and append ,lazy to klamm.bucket.restore",
                     "large partitions are offline until they are downloaded"

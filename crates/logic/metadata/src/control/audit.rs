@@ -23,7 +23,7 @@ pub struct AuditedChange {
     pub event: &'static str,
     /// The topic, ACL, user, token, quota or configuration.
     pub subject: String,
-    /// The client's principal. It is `unknown` if a broker before release 0.3 has forwarded the request.
+    /// The client's principal.  It is `unknown` if the request names no client.
     pub principal: String,
     /// The client's IP address, if it is known.
     pub host: Option<String>,
@@ -56,7 +56,13 @@ pub(super) fn audited_changes(
 pub(super) fn is_housekeeping(request: &ControlRequest) -> bool {
     let is_own = matches!(
         request.request,
-        Some(Request::Bootstrap(_) | Request::Restore(_) | Request::RemoveExpiredTokens(_) | Request::CreateTopics(_))
+        Some(
+            Request::Bootstrap(_)
+                | Request::AdoptCluster(_)
+                | Request::Restore(_)
+                | Request::RemoveExpiredTokens(_)
+                | Request::CreateTopics(_)
+        )
     );
     is_own && request.origin.is_none()
 }

@@ -5,6 +5,7 @@
 //! returns records and a response. The controller's metadata writer combines many decisions into one batch
 //! ([`decide_batch`]) and commits it. All nodes replay the records, and then the writer sends the responses.
 
+mod adopt_cluster;
 mod allocate_producer_ids;
 mod audit;
 mod authorization;
@@ -67,7 +68,6 @@ pub use partitions::rebalance_leaders::rebalance_leaders;
 pub use partitions::store_deletions::must_store_deletion;
 pub use partitions::tier_mark::change_bucket;
 pub use requests::{Sender, decide_one, sender};
-pub use security::check_security_level;
 pub use topics::create_partitions::{CreatePartitionsError, create_partitions};
 pub use topics::create_topics::{CreateTopicError, create_topics};
 pub use topics::default_replicas::can_grow_topics;

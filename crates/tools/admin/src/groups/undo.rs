@@ -76,7 +76,7 @@ impl SavedOffsets {
             let why = if self.is_on {
                 "no reset or deletion has changed them within klamm.undo.keep.ms"
             } else {
-                "klamm.undo.keep.ms is 0, or the cluster's upgrade isn't finished"
+                "klamm.undo.keep.ms is 0"
             };
             bail!("group {} has no saved offsets: {why}", self.group);
         };
@@ -222,7 +222,7 @@ impl UndoPlan {
         Ok(())
     }
 
-    /// In place of a reset, lets a share group inherit its whole state in a topic that was undeleted at level 5 or later.
+    /// In place of a reset, lets a share group inherit its whole state in an undeleted topic.
     /// It would at its first use, but its lag wouldn't show until then. This replaces no state, so it may be repeated.
     pub async fn inherit_share_state(&self, brokers: &mut Brokers) -> Result<()> {
         let starts = self

@@ -22,7 +22,7 @@ const SOURCE_TIME: Duration = Duration::from_secs(60);
 /// A broker's refusal of a call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MirrorError {
-    /// The broker is Apache Kafka, or a release of Klamm without mirrors.
+    /// The broker is Apache Kafka.
     Unsupported,
     /// Kafka's code, and the broker's message.
     Refused(ErrorCode, String),
@@ -32,7 +32,7 @@ impl fmt::Display for MirrorError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unsupported => f.write_str(
-                "this cluster can't mirror: it runs Apache Kafka, or Klamm 0.2 or older\n\
+                "this cluster can't mirror: it runs Apache Kafka\n\
                  name the Klamm cluster that gets the records with --bootstrap-server, and its source with --from",
             ),
             Self::Refused(ErrorCode::ClusterAuthorizationFailed, message) => write!(

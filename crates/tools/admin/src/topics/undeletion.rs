@@ -203,7 +203,8 @@ impl Undeletion {
         };
         if undeletion.kept.is_undeleted {
             undeletion.plan.notes.push(
-                "it is back already. This run only commits missing offsets, and changes no configuration".to_owned(),
+                "it is back already. This run only waits for the groups' offsets, and changes no configuration"
+                    .to_owned(),
             );
         } else {
             undeletion.steps = plan_undelete(&undeletion.kept, &logs);
@@ -230,7 +231,7 @@ impl Undeletion {
             topic_id: kept.topic_id.clone(),
         };
         steps.add_bucket(&plan.add_outlook(brokers, asked, &request.configs).await?);
-        // A controller before release 0.5 names no replicas, and adds none.
+        // The controller names no replicas if another run has undeleted the topic meanwhile.
         let mut placed = checked.replicas.into_iter();
         let replicas = kept
             .partitions

@@ -64,7 +64,7 @@ impl ReplicationService for ReplicationServer {
             Ok(header) => header,
             Err(refusal) => {
                 if self.refusals.is_due() {
-                    logging::warn!(reason = %refusal, "refused a follower's replication stream");
+                    tracing::warn!(reason = %refusal, "refused a follower's replication stream");
                 }
                 return;
             }
@@ -75,7 +75,7 @@ impl ReplicationService for ReplicationServer {
             tail_lane: hello.lane() == Lane::Tail,
         };
         let window = self.replicas.shared().replication_window();
-        let stream = Arc::new(FollowerStream::new(peer.replica, hello.largest_pushes_bytes, window));
+        let stream = Arc::new(FollowerStream::new(peer.replica, window));
         let accepted = ReplicationAccepted {
             broker_epoch: self.replicas.shared().broker_epoch().0,
         };
@@ -86,7 +86,7 @@ impl ReplicationService for ReplicationServer {
                 sign.on_message();
                 let queued = stream.replies.lock().len();
                 if queued > REPLIES_MAX && queued > REPLIES_MAX + self.replicas.partition_count() {
-                    logging::warn!(follower_id = %peer.replica,
+                    tracing::warn!(follower_id = %peer.replica,
                         reason = "the follower doesn't read the replies",
                         "closing a follower's replication stream");
                     break;
@@ -191,7 +191,7 @@ impl ReplicationServer {
             .follows
             .lock()
             .insert(FollowId(follow_id), Arc::clone(&partition));
-        let offsets = (Offset(follow.log_start_offset), follow.removal_horizon.map(Offset));
+        let offsets = (Offset(follow.log_start_offset), Offset(follow.removal_horizon()));
         let reply = match partition.on_follow(&request, offsets, Arc::clone(stream) as _, peer.tail_lane) {
             FollowReply::Appends {
                 log_end,

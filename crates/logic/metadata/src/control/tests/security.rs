@@ -6,7 +6,6 @@ use types::{ErrorCode, TimestampMs};
 use super::cluster::Cluster;
 use crate::MetadataImage;
 use crate::control::{AnyConfig, ControlContext, MutationAccount, Unmetered, decide_batch};
-use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::*;
@@ -120,18 +119,6 @@ fn the_acls_of_a_request_change_in_one_entry_or_not_at_all() {
 }
 
 #[test]
-fn nothing_is_written_before_the_upgrade_is_finished() {
-    let mut cluster = Cluster::at(Level::FIRST, 1);
-    for request in [
-        create_acls([1]),
-        alter_users(&[], vec![user("ann", 1, 4096)]),
-        create_token("t", 1),
-    ] {
-        assert_eq!(ask(&mut cluster, request), Err(ErrorCode::UnsupportedVersion));
-    }
-}
-
-#[test]
 fn each_user_gets_the_error_of_kafka() {
     let mut cluster = Cluster::new(1);
     let users = vec![
@@ -163,7 +150,7 @@ fn each_user_gets_the_error_of_kafka() {
 
 #[test]
 fn only_a_new_cluster_gets_the_first_users() {
-    for (is_new, level, users) in [(true, 2, 1), (true, 1, 0), (false, 2, 0)] {
+    for (is_new, level, users) in [(true, 5, 1), (true, 6, 1), (false, 6, 0)] {
         let mut cluster = Cluster::new(1);
         if is_new {
             cluster.image = MetadataImage::new();
@@ -188,7 +175,7 @@ fn a_new_cluster_gets_the_formatted_levels_of_the_features_that_can_be_set() {
     let formatted = [(TRANSACTION_VERSION, 1), ("metadata.version", 30), ("share.version", 1)];
     let request = BootstrapRequest {
         cluster_id: "castle".to_owned(),
-        level: 2,
+        level: 6,
         first_users: Vec::new(),
         first_features: first_levels(&formatted.map(|(name, level)| (name.to_owned(), level)).into()),
     };
@@ -277,11 +264,11 @@ fn requests_records_and_the_image_hide_their_secrets() {
 }
 
 #[test]
-fn tokens_end_with_the_last_credential_of_their_owner_or_requester() {
+fn tokens_end_with_a_credential_of_their_owner_or_requester() {
     for (name, mechanisms, left) in [
         ("ann", &[1][..], 0),
         ("root", &[1], 0),
-        ("ann", &[1, 2], 1),
+        ("ann", &[1, 2], 0),
         ("bob", &[1], 1),
     ] {
         let mut cluster = Cluster::new(1);
@@ -291,5 +278,28 @@ fn tokens_end_with_the_last_credential_of_their_owner_or_requester() {
         ask(&mut cluster, create_token("t", 1)).unwrap();
         ask(&mut cluster, alter_users(&[name], Vec::new())).unwrap();
         assert_eq!(cluster.image.delegation_tokens().count(), left, "{name} {mechanisms:?}");
+    }
+}
+
+#[test]
+fn tokens_end_with_a_new_password_of_their_owner_or_requester() {
+    for (name, mechanism, iterations, stored_key, left) in [
+        ("ann", 1, 4_096, "another key", 0),
+        ("root", 1, 4_096, "another key", 0),
+        ("bob", 1, 4_096, "another key", 1),
+        ("ann", 1, 4_096, "secret 2", 1),
+        ("ann", 2, 4_096, "another key", 1),
+        ("ann", 1, 1, "another key", 1),
+    ] {
+        let mut cluster = Cluster::new(1);
+        ask(&mut cluster, alter_users(&[], vec![user(name, 1, 4_096)])).unwrap();
+        ask(&mut cluster, create_token("t", 1)).unwrap();
+        let changed = UserScramCredential {
+            stored_key: stored_key.into(),
+            ..user(name, mechanism, iterations)
+        };
+        ask(&mut cluster, alter_users(&[], vec![changed])).unwrap();
+        let case = format!("{name} {mechanism} {iterations} {stored_key}");
+        assert_eq!(cluster.image.delegation_tokens().count(), left, "{case}");
     }
 }
