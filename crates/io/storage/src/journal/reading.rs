@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use journal::{Fate, FileNumber, Head, Held, Ledger, Limits, Sequence, groups};
+use records::BatchHeader;
 use types::{Offset, TopicIdPartition, TopicName, TopicPartition};
 
 use super::Journal;
@@ -16,6 +17,7 @@ use super::state::HEAD;
 use crate::atomic_file::read_file;
 use crate::file_names::DAMAGED_BYTES;
 use crate::file_system::{File, OpenMode};
+use crate::log::EpochRun;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 
 /// Where one entry's batches are.
@@ -32,6 +34,24 @@ struct FoundEntry {
 pub(super) struct FoundEntries {
     topic: TopicName,
     entries: Vec<FoundEntry>,
+    /// The leader epochs of their batches, in no order.
+    epochs: Vec<EpochRun>,
+}
+
+impl FoundEntries {
+    fn note_epochs(&mut self, mut batches: &[u8]) {
+        while let Ok(header) = BatchHeader::parse(batches) {
+            let (epoch, offsets) = (header.leader_epoch, header.base_offset..header.next_offset());
+            match self.epochs.last_mut() {
+                _ if epoch.0 < 0 => {}
+                Some(last) if last.epoch == epoch && last.offsets.end == offsets.start => {
+                    last.offsets.end = offsets.end
+                }
+                _ => self.epochs.push(EpochRun { epoch, offsets }),
+            }
+            batches = batches.get(header.size_bytes()..).unwrap_or_default();
+        }
+    }
 }
 
 /// A file with groups that count.
@@ -97,7 +117,9 @@ impl Journal {
                 let of_log = found.entry(entry.log).or_insert_with(|| FoundEntries {
                     topic: TopicName::new(entry.topic),
                     entries: Vec::new(),
+                    epochs: Vec::new(),
                 });
+                of_log.note_epochs(entry.batches);
                 of_log.entries.push(FoundEntry {
                     sequence: group.sequence,
                     file: number,
@@ -203,6 +225,12 @@ impl Journal {
             open = Some((entry.file, file));
             Ok(Bytes::from(bytes))
         })
+    }
+
+    /// The leader epochs of the batches that the start has found for a log.
+    pub(crate) fn epochs_of(&self, id: TopicIdPartition) -> Vec<EpochRun> {
+        let found = self.found.lock();
+        found.get(&id).map_or_else(Vec::new, |found| found.epochs.clone())
     }
 
     /// Whether the journal has records of the log from `offset` on.

@@ -30,6 +30,7 @@ mod recovery;
 mod relocation;
 mod repair;
 mod retention;
+mod scanned_epochs;
 mod segment_ages;
 mod segments;
 mod snapshots;
@@ -58,6 +59,7 @@ pub use read_outcome::{ReadOutcome, ReadRequest};
 pub use relocation::{LogContent, LogCopy};
 pub use repair::{Remains, RepairStep, RepairedSegment, SegmentRepair};
 pub use retention::{DeletionTask, RetentionPoint, Retired};
+pub(crate) use scanned_epochs::EpochRun;
 pub use segment_ages::AgeCheck;
 pub use segments::SegmentInfo;
 pub use stored_producers::{

@@ -217,6 +217,10 @@ impl Log {
         if interrupted || !intact {
             log.make_cut_durable()?;
         }
+        if !input.clean_shutdown {
+            let journaled = journal.map_or_else(Vec::new, |link| link.journal.epochs_of(link.id));
+            log.check_scanned_epochs(input.recovery_point, epochs.as_ref(), journaled);
+        }
         if let Some(link) = journal {
             let found_end = log.log_end_offset;
             log.replay(link, &input)?;

@@ -8,7 +8,7 @@
 //! - CHECK-2: the last batch of a segment ends where the segment ends (CLEAN-2). Otherwise records or whole segments are
 //!   missing.
 //! - CHECK-3: a batch has the leader epoch that the log has recorded for its offsets. During recovery the newest epochs
-//!   aren't recorded yet, and only have to ascend.
+//!   aren't recorded yet, and only have to ascend. `scanned_epochs` checks them afterwards.
 //! - CHECK-6: damage doesn't show where the batch beside it belongs. Its other neighbour, the index, or what is left of the
 //!   damaged header must. Without them it counts as damaged too, unless the segment may have gaps.
 //!

@@ -191,8 +191,8 @@ impl World {
         Some(())
     }
 
-    /// Whether this change of a batch's leader epoch leaves the epochs ascending, past the checkpointed recovery point.
-    /// After a kill nothing shows that, and no record changes (docs/reference/promises.md, HEAL).
+    /// Whether this change of a batch's leader epoch leaves the epochs ascending, before an epoch that isn't stored yet. A crash
+    /// before that epoch's first sync then leaves a log that could be intact (docs/reference/promises.md).
     fn would_pass_recovery(&self, node: NodeId, id: TopicIdPartition, piece: &Piece, mask: u8) -> Option<bool> {
         let (disk, name) = (
             Snapshot::of(&self.hosts[&node].disk),
@@ -203,13 +203,9 @@ impl World {
         let around = headers.windows(3).find(|three| three[1] == header)?;
         let changed = header.leader_epoch.0 ^ i32::from(mask);
         let ascends = (around[0].leader_epoch.0..=around[2].leader_epoch.0).contains(&changed);
-        Some(
-            ascends
-                && header.next_offset()
-                    > disk
-                        .checkpointed(Checkpoint::RecoveryPoint, &log, &name)
-                        .unwrap_or_default(),
-        )
+        let stored = disk.read(&log.directory.join("leader-epoch-checkpoint"));
+        let entry = format!("\n{} ", around[2].leader_epoch);
+        Some(ascends && !String::from_utf8_lossy(&stored).contains(&entry))
     }
 
     /// Whether this change of a base offset moves the batch within a gap, in a segment whose index is harmed too. Only that

@@ -61,6 +61,9 @@ impl Trial {
 
     fn compare(&mut self, logs: &[Log]) -> Result<(), String> {
         for (log, expected) in logs.iter().zip(&mut self.expected) {
+            if log.has_damage() {
+                return Err(format!("{:?} counts as damaged", log.directory()));
+            }
             let found = read_all(log, Offset::ZERO, 1 << 20);
             if found.len() < expected.durable || !expected.batches.starts_with(&found) {
                 let (path, durable, written) = (log.directory(), expected.durable, expected.batches.len());

@@ -23,6 +23,7 @@ mod reads;
 mod relocation;
 mod removal;
 mod restarts;
+mod scanned_epochs;
 mod stored_producers;
 mod summaries;
 mod times;
