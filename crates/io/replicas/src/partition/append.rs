@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use partition::producer_state::{ProducerEntry, SequenceError};
 use partition::{Acks, Admission, AdmissionRefusal, ProduceAttempt, VerificationGuard, admit, admit_marker};
-use records::{Batch, BatchError, BatchHeader, stamp, stamp_log_append_time};
+use records::{Batch, BatchError, stamp, stamp_log_append_time};
 use storage::LogError;
 use thiserror::Error;
 use tokio::sync::oneshot;
@@ -95,6 +95,8 @@ pub(super) enum BatchKind<'a> {
     Records(Option<VerificationGuard>),
     /// Records that must not be written, but may be in the log already.
     Unwanted,
+    /// Records that the log has from before an undelete or a rescue.
+    Inherited,
     /// Records that were decided on the log up to this offset. They are appended only if the log still ends there.
     RecordsAt(Offset),
     /// A transaction marker. If a producer state is given, the marker is appended only if that state is still current.
@@ -154,11 +156,16 @@ impl Partition {
             .ok_or(AppendError::NotLeader)?;
         let mut state = self.lock();
         self.make_room_for_producers(&mut state);
-        if let Err(error) = self.recall_producer(&mut state, header.producer_id) {
-            state.refused_at = Some(steady);
-            drop(state);
-            return Err(self.on_not_written(NotWritten::Failed(error)));
-        }
+        let recalled = self.recall_producer(&mut state, header.producer_id);
+        let kind = match recalled.and_then(|()| self.has_inherited(&mut state, &batch)) {
+            Ok(true) => BatchKind::Inherited,
+            Ok(false) => kind,
+            Err(error) => {
+                state.refused_at = Some(steady);
+                drop(state);
+                return Err(self.on_not_written(NotWritten::Failed(error)));
+            }
+        };
         // Coordinators name their epoch. They would unload their state after this refusal (STALL-1).
         let is_produced = matches!(kind, BatchKind::Records(_)) && leader_epoch.is_none();
         if is_produced && acks == Acks::All && self.is_stranded() {
@@ -199,7 +206,7 @@ impl Partition {
         // The verification guards (KIP-890) are updated after the write. That way a marker also revokes the guards that
         // were created while the marker was being written.
         match kind {
-            BatchKind::Records(None) | BatchKind::Unwanted | BatchKind::RecordsAt(_) => {}
+            BatchKind::Records(None) | BatchKind::Unwanted | BatchKind::Inherited | BatchKind::RecordsAt(_) => {}
             BatchKind::Records(Some(_)) => state.guards.on_append(&header),
             BatchKind::Marker(marker, _) => state.guards.on_marker(marker, now),
         }
@@ -237,28 +244,6 @@ struct AppendTimes {
 }
 
 impl State {
-    /// Refuses a producer epoch that has written before an undelete or a rescue. The producer may have begun its
-    /// sequences anew for the new topic id, so they prove neither a retry nor the order. It must take a new epoch.
-    fn check_not_inherited(&self, header: &BatchHeader) -> Result<(), AdmissionRefusal> {
-        let (producer_id, epochs) = (header.producer_id, self.log.epochs());
-        if self.undelete_epoch.0 > 0
-            && header.base_sequence >= 0
-            && let Some(entry) = self.log.producers().entry(producer_id)
-            && let Some(last) = entry
-                .last_batch()
-                .filter(|_| entry.producer_epoch == header.producer_epoch)
-        {
-            let older = epochs.partition_point(|it| it.epoch < self.undelete_epoch);
-            let is_below = |offset: Offset| epochs.get(older).is_none_or(|first| offset < first.start_offset);
-            // Once the older epochs have expired, an expired batch may be from either side. It then proves no retry.
-            let is_doubtful_retry = entry.find_duplicate(header).is_some_and(|it| is_below(it.last_offset));
-            if (older > 0 && is_below(last.last_offset)) || is_doubtful_retry {
-                return Err(SequenceError::Inherited { producer_id }.into());
-            }
-        }
-        Ok(())
-    }
-
     fn decide_append(
         &mut self,
         kind: BatchKind<'_>,
@@ -279,7 +264,9 @@ impl State {
                 AppendError::NotLeader
             });
         }
-        self.check_not_inherited(&batch.header)?;
+        if !matches!(kind, BatchKind::Inherited) {
+            self.check_not_inherited(&batch.header)?;
+        }
         let attempt = ProduceAttempt {
             header: &batch.header,
             acks,
@@ -304,7 +291,7 @@ impl State {
                 }
                 admission
             }
-            BatchKind::Unwanted => match admit(leader, producers, &attempt)? {
+            BatchKind::Unwanted | BatchKind::Inherited => match admit(leader, producers, &attempt)? {
                 Admission::Append => return Err(AppendError::NoDuplicate),
                 duplicate => duplicate,
             },

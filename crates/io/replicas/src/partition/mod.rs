@@ -24,6 +24,7 @@ mod follower_side;
 mod gauges;
 mod held_locks;
 mod indexes;
+mod inherited;
 mod leader_side;
 mod list_offsets;
 mod log_report;

@@ -147,7 +147,7 @@ impl Partition {
     }
 
     /// Runs work that may block, but not in place of the runtime's tasks (WRITER-3, WRITER-4).
-    fn on_disk<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub(super) fn on_disk<T>(&self, work: impl FnOnce() -> T) -> T {
         self.gate().occupy(|| handed_over(work))
     }
 

@@ -56,6 +56,15 @@ impl Leader {
         self.append(epoch, sequence, self.guard(epoch, sequence))
     }
 
+    fn undelete(&self) {
+        let image = self.lone.shared.image.load_full();
+        let mut registration = (**image.partition(self.partition.id()).unwrap()).clone();
+        registration.leader_epoch = registration.leader_epoch.next();
+        registration.partition_epoch = registration.partition_epoch.next();
+        registration.undelete_epoch = registration.leader_epoch;
+        self.partition.apply_registration(&registration);
+    }
+
     fn abort(&self, epoch: i16) -> Result<(), ErrorCode> {
         let marker = TransactionMarker {
             producer: producer(epoch),
@@ -195,12 +204,7 @@ async fn a_closed_log_takes_no_marker_and_no_new_leadership() {
 async fn sequences_from_before_an_undelete_prove_neither_a_retry_nor_the_order() {
     let leader = Leader::new(V1).await;
     assert_eq!((leader.send(0, 0), leader.abort(0)), (Ok(0), Ok(())));
-    let image = leader.lone.shared.image.load_full();
-    let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
-    registration.leader_epoch = registration.leader_epoch.next();
-    registration.partition_epoch = registration.partition_epoch.next();
-    registration.undelete_epoch = registration.leader_epoch;
-    leader.partition.apply_registration(&registration);
+    leader.undelete();
     for sequence in [0, 1, 5] {
         assert_eq!(leader.send(0, sequence), Err(ErrorCode::UnknownProducerId));
     }
@@ -208,6 +212,29 @@ async fn sequences_from_before_an_undelete_prove_neither_a_retry_nor_the_order()
         [0, 0, 1].map(|sequence| leader.send(1, sequence)),
         [Ok(2), Ok(2), Ok(3)]
     );
+}
+
+#[tokio::test]
+async fn a_retry_through_an_undelete_is_a_duplicate_if_the_log_has_its_records() {
+    for log_append_time in [false, true] {
+        let leader = Leader::new(V1).await;
+        let mut settings = (*leader.partition.settings()).clone();
+        settings.log_append_time = log_append_time;
+        leader.partition.apply_settings(settings);
+        let send = |sequence, timestamp, value: &'static str| {
+            let ProducerIdAndEpoch { id, epoch } = producer(0);
+            let record = NewRecord::new(TimestampMs(timestamp), "k", value);
+            let bytes = BatchBuilder::new().producer(id, epoch, sequence).with(record).finish();
+            let batch = Batch::parse(&bytes.unwrap()).unwrap();
+            let appended = leader.partition.append(batch, Acks::All, None);
+            appended.map(|it| it.base_offset.0).map_err(|error| error.code())
+        };
+        assert_eq!([send(0, 5, "a"), send(1, 5, "b")], [Ok(0), Ok(1)]);
+        leader.undelete();
+        assert_eq!([send(0, 5, "a"), send(1, 5, "b")], [Ok(0), Ok(1)]);
+        let others = [send(0, 5, "b"), send(1, 6, "b"), send(2, 5, "c")];
+        assert_eq!(others, [Err(ErrorCode::UnknownProducerId); 3]);
+    }
 }
 
 #[tokio::test]
