@@ -43,7 +43,7 @@ impl MetadataImage {
     pub fn undo_keep_ms(&self, file: Option<i64>) -> i64 {
         number(self.broker_config(None), KEEP_MS)
             .or(file)
-            .unwrap_or(DEFAULT_KEEP_MS)
+            .unwrap_or(if self.predates_undo() { 0 } else { DEFAULT_KEEP_MS })
     }
 
     /// The preview of a deletion that keeps nothing.

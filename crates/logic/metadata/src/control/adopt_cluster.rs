@@ -22,6 +22,11 @@ impl MetadataImage {
         self.cluster_id().is_some() && self.level() < Level::OLDEST
     }
 
+    /// Whether the cluster is older than undo, and hasn't been adopted yet.
+    pub(crate) fn predates_undo(&self) -> bool {
+        self.cluster_id().is_some() && self.finalized_level(UNDO_MARK).is_none()
+    }
+
     /// Whether the cluster must be adopted before any other decision.
     #[must_use]
     pub fn needs_adoption(&self) -> bool {

@@ -117,6 +117,11 @@ fn an_upgraded_cluster_keeps_topics_only_after_the_key_is_set() {
     for (file, deadline) in [(None, None), (Some(7), Some(7))] {
         let mut cluster = Cluster::unmarked(3);
         cluster.defaults.undo.keep_ms = file;
+        assert_eq!(
+            cluster.image.undo_keep_ms(file),
+            file.unwrap_or(0),
+            "under a controller of 0.5"
+        );
         cluster.adopt();
         cluster.start(1, false);
         cluster.topic("t", &[1]);
