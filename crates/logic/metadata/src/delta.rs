@@ -76,6 +76,7 @@ impl ImageDelta {
             | Record::DeletedTopic(_)
             | Record::RescuedTopic(_)
             | Record::TopicLineage(_)
+            | Record::ReplacedTopic(_)
             | Record::StoredOutcome(_)
             | Record::Mirror(_)
             | Record::RemoveMirror(_)

@@ -65,6 +65,8 @@ impl Level {
     pub const LOG_STARTS: Self = Self(6);
     /// `__consumer_offsets` has the partition count at which a group without commits began to read a topic.
     pub const FIRST_VIEWS: Self = Self(6);
+    /// From this level on, the metadata keeps what an interrupted rescue needs of the topic that it replaces.
+    pub const REPLACED_TOPICS: Self = Self(6);
     /// The lowest level at which this build serves clients.
     pub const OLDEST: Self = Self(5);
     /// The highest level that this build supports.

@@ -76,5 +76,5 @@ pub use topics::kept_topics::expire_kept_topics;
 pub use topics::letter_case::ignores_case_feature;
 pub use topics::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp, Unmetered};
 pub use topics::placement::PlacementError;
-pub use topics::rescue_topic::{rescue_topic, set_topic_aside};
+pub use topics::rescue_topic::{begin_replacement, rescue_topic};
 pub use update_features::update_features;

@@ -20,10 +20,10 @@ use super::topics::store_outcome::store_outcome;
 use super::topics::undelete_topic::undelete_topic;
 use super::{
     ApiError, ControlContext, Decision, allocate_producer_ids, alter_client_quotas, alter_configs, alter_partition,
-    alter_partition_reassignments, bootstrap, broker_reachability, change_bucket, controlled_shutdown,
-    create_partitions, create_topics, delete_topics, directories_offline, elect_last_known, elect_leaders,
-    fence_broker, mark_history, rebalance_leaders, register_broker, replicas_damaged, replicas_full, rescue_topic,
-    set_topic_aside, unfence_broker, unregister_broker, update_features,
+    alter_partition_reassignments, begin_replacement, bootstrap, broker_reachability, change_bucket,
+    controlled_shutdown, create_partitions, create_topics, delete_topics, directories_offline, elect_last_known,
+    elect_leaders, fence_broker, mark_history, rebalance_leaders, register_broker, replicas_damaged, replicas_full,
+    rescue_topic, unfence_broker, unregister_broker, update_features,
 };
 use crate::image::MetadataImage;
 use crate::proto::ControlRequest;
@@ -83,7 +83,7 @@ requests! {
     RenewToken from Client: renew_token(image, request, context.now)?,
     ExpireToken from Client: expire_token(image, request, context.now)?,
     RescueTopic from Client: rescue_topic(image, request, context)?,
-    SetTopicAside from Client: set_topic_aside(image, request)?,
+    SetTopicAside from Client: begin_replacement(image, request)?,
     PurgeTopic from Client: purge_topic(image, request)?,
     UndeleteTopic from Client: undelete_topic(image, request, context)?,
     ChangeMirror from Client: change_mirror(image, request, context)?,

@@ -11,7 +11,7 @@ use types::TopicId;
 use super::MetadataImage;
 use super::lineage::lineage_record;
 use super::outcomes::Outcomes;
-use crate::proto::{DeletedTopic, HistoryMark, MetadataPosition, MetadataRecord, RescuedTopic};
+use crate::proto::{DeletedTopic, HistoryMark, MetadataPosition, MetadataRecord, ReplacedTopic, RescuedTopic};
 use crate::record::uuid_bytes;
 
 /// The number of deleted topics that the image lists. A broker that misses more deletions sets the older logs aside.
@@ -30,7 +30,11 @@ pub(super) struct History {
     pub(super) outcomes: Outcomes,
     /// The predecessors of existing and kept topics.
     pub(super) lineages: OrdMap<TopicId, Vec<TopicId>>,
+    /// The topics that an unfinished rescue has set aside, by name.
+    pub(super) replaced: OrdMap<String, ReplacedTopic>,
 }
+
+impl Eq for ReplacedTopic {}
 
 impl History {
     pub(super) fn forget_origin(&mut self, id: TopicId) {
@@ -69,6 +73,7 @@ impl History {
         });
         deleted
             .chain(rescued)
+            .chain(self.replaced.values().cloned().map(MetadataRecord::from))
             .chain(self.outcomes.to_records())
             .chain(self.lineages.iter().map(|(id, earlier)| lineage_record(*id, earlier)))
             .chain(self.marks.iter().map(|mark| MetadataRecord::from(*mark)))

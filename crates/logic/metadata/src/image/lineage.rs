@@ -7,7 +7,7 @@ use bytes::Bytes;
 use types::{Offset, TopicId, TopicIdPartition};
 
 use super::{MetadataImage, TopicImage};
-use crate::proto::{MetadataRecord, RescuedTopic, TopicLineage};
+use crate::proto::{MetadataRecord, ReplacedTopic, RescuedTopic, TopicLineage};
 use crate::record::{ReplayError, uuid_bytes, uuid_from};
 
 /// A topic forgets its earliest predecessors above this number. It bounds the record.
@@ -76,7 +76,32 @@ impl MetadataImage {
     pub(super) fn apply_rescued_topic(&mut self, record: &RescuedTopic) -> Result<(), ReplayError> {
         let id = TopicId(uuid_from(&record.topic_id)?);
         self.history.rescued.insert(id, topic_ids(&record.strangers)?);
+        self.end_replacement(id);
         Ok(())
+    }
+
+    /// The topic that an unfinished rescue has set aside to get this name (RESCUE-4).
+    #[must_use]
+    pub fn replaced_topic(&self, name: &str) -> Option<&ReplacedTopic> {
+        self.history.replaced.get(name)
+    }
+
+    /// All topics that an unfinished rescue has set aside.
+    pub fn replaced_topics(&self) -> impl Iterator<Item = &ReplacedTopic> {
+        self.history.replaced.values()
+    }
+
+    pub(super) fn apply_replaced_topic(&mut self, record: &ReplacedTopic) -> Result<(), ReplayError> {
+        uuid_from(&record.topic_id)?;
+        self.history.replaced.insert(record.name.clone(), record.clone());
+        Ok(())
+    }
+
+    /// Forgets the replaced topic whose name the topic `id` has.
+    pub(super) fn end_replacement(&mut self, id: TopicId) {
+        if let Some(topic) = self.topics.get(&id) {
+            self.history.replaced.remove(topic.name.as_str());
+        }
     }
 }
 

@@ -52,6 +52,7 @@ impl MetadataImage {
             }
             Record::RescuedTopic(record) => self.apply_rescued_topic(record),
             Record::StoredOutcome(record) => self.history.outcomes.add(record),
+            Record::ReplacedTopic(record) => self.apply_replaced_topic(record),
             Record::TopicLineage(record) => self.apply_lineage(record),
             Record::HistoryMark(record) => {
                 self.history.add_mark(*record);
@@ -269,6 +270,7 @@ impl MetadataImage {
     }
 
     pub(super) fn remove_topic(&mut self, topic_id: TopicId) -> Result<(), ReplayError> {
+        self.end_replacement(topic_id);
         let topic = self
             .topics
             .remove(&topic_id)

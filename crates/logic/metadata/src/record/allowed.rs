@@ -28,6 +28,7 @@ fn since(record: &Record) -> Level {
         Record::Partition(partition) if partition.grows.is_some() => Level::COPIES,
         Record::KeptTopic(topic) if topic.partitions.iter().any(|it| it.grows.is_some()) => Level::COPIES,
         Record::PartitionChange(change) if change.grows.is_some() => Level::COPIES,
+        Record::ReplacedTopic(_) => Level::REPLACED_TOPICS,
         Record::ClusterIdentity(_)
         | Record::RegisterBroker(_)
         | Record::UnregisterBroker(_)

@@ -53,5 +53,6 @@ record_of!(
     KeptTopic,
     ForgetTopic,
     TopicLineage,
+    ReplacedTopic,
     StoredOutcome,
 );

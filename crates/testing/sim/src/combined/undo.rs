@@ -2,7 +2,7 @@
 
 use admin::rescue::RescueOptions;
 use admin::topics::{Accepted, UndeleteOptions};
-use types::{ErrorCode, Offset, TopicId};
+use types::{ErrorCode, Offset, TopicId, TopicName};
 
 use super::course::{Course, TOPICS};
 use crate::features::Feature;
@@ -217,13 +217,19 @@ impl Course<'_, '_> {
             newest_image(&world.views())
                 .is_some_and(|image| image.brokers().filter(|it| !it.fenced).count() == world.hosts.len())
         })?;
-        if !self.one_in(3) {
-            self.sites.create_topic(site, doubled, &[])?;
+        let (is_replaced, setting) = (!self.one_in(3), ("max.message.bytes", "2000000"));
+        if is_replaced {
+            self.sites.create_topic(site, doubled, &[setting])?;
         }
         for place in TOPICS {
             self.rescue(place, self.written(place)?.1.topic_id, place.topic())?;
         }
-        Place::ALL.into_iter().try_for_each(|place| self.read_rescued(place))
+        Place::ALL.into_iter().try_for_each(|place| self.read_rescued(place))?;
+        let image = newest_image(&self.world().views()).unwrap_or_default();
+        let configs = image.topic_config(&TopicName::new(doubled.topic()));
+        ensure(configs.contains_key(setting.0) == is_replaced, "RESCUE-4", || {
+            format!("the rescued topic has the settings {configs:?}")
+        })
     }
 
     fn read_rescued(&mut self, place: Place) -> Outcome {

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use metadata::TOPIC_REPLACED;
 use metadata::proto::set_aside_call::Call;
-use metadata::proto::{ConfigEntry, OutlookRequest, RescueTopicRequest, TransactionFate};
+use metadata::proto::{ConfigEntry, OutlookRequest, ReplacedTopic, RescueTopicRequest, SetAsidePaths, TransactionFate};
+use metadata::record::uuid_from;
 use metadata::rescue_plan::{Candidate, KEEPING, in_rescue_order, is_ambiguous, logs_meant, topic_losing_offsets};
 use types::TopicId;
 
@@ -61,6 +63,35 @@ pub struct Rescues {
 struct Found {
     logs: Vec<AsideLog>,
     topics: BTreeMap<String, TopicId>,
+    /// The topics that an interrupted run has set aside already.
+    interrupted: BTreeSet<String>,
+}
+
+impl Found {
+    /// Puts the topics back that an interrupted run has set aside, so that this run makes the same plan (RESCUE-4).
+    async fn resume(&mut self, brokers: &mut Brokers, options: &RescueOptions) -> Result<()> {
+        let is_replaced = |log: &AsideLog| log.reason == TOPIC_REPLACED;
+        if !self.logs.iter().any(is_replaced) {
+            return Ok(());
+        }
+        let reply = call(brokers, any_of(brokers)?, Call::Inspect(SetAsidePaths::default()), 0).await?;
+        let wanted = options.new_name.as_ref().or(options.topic.as_ref());
+        for ReplacedTopic { name, topic_id, .. } in reply.replaced {
+            let id = TopicId(uuid_from(&topic_id)?);
+            let (source, text) = (options.topic.as_ref().unwrap_or(&name), id.to_string());
+            let is_own = |log: &AsideLog| log.id_text() == text && is_replaced(log);
+            // The operator may also want only the replaced topic back.
+            let has_others = logs_meant(&self.logs, source, options.id.as_deref())
+                .into_iter()
+                .any(|log| !is_own(log));
+            if has_others && wanted.is_none_or(|wanted| *wanted == name) && !self.topics.contains_key(&name) {
+                self.logs.retain(|log| !is_own(log));
+                self.topics.insert(name.clone(), id);
+                self.interrupted.insert(name);
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Rescues {
@@ -68,14 +99,16 @@ impl Rescues {
     pub async fn plan(connection: &Connection, options: &RescueOptions) -> Result<Self> {
         let (mut brokers, metadata) = Brokers::of(connection).await?;
         options.check_all_brokers_run(connection, &brokers.ids()).await?;
-        let found = Found {
+        let mut found = Found {
             logs: aside_logs(&mut brokers).await?,
             topics: metadata
                 .topics
                 .iter()
                 .filter_map(|topic| Some((topic.name.as_ref()?.to_string(), TopicId(topic.topic_id))))
                 .collect(),
+            interrupted: BTreeSet::new(),
         };
+        found.resume(&mut brokers, options).await?;
         let (mut plans, mut rescues, mut failures) = (Vec::new(), Vec::new(), Vec::new());
         for source in options.sources(&found.logs)? {
             let checked = match options.prepare(&mut brokers, source, &found, &rescues).await {
@@ -112,7 +145,8 @@ impl Rescues {
             note(&line);
         }
         if rescues.iter().any(|rescue| rescue.request.replace) {
-            set_namesakes_aside(brokers, &mut rescues, &found.logs).await?;
+            let replaced = set_namesakes_aside(brokers, &mut rescues, &found.logs).await;
+            replaced.context("the rescue was interrupted: repeat the command")?;
         }
         let mut rescued = Vec::new();
         for rescue in rescues {
@@ -189,12 +223,13 @@ impl RescueOptions {
             "a log has an impossible partition number: see `klamm log list`"
         );
         let has_records = candidates.iter().any(|found| found.summary.log_end_offset > 0);
-        if found.topics.contains_key(source) && !has_records && self.new_name.is_none() {
+        let is_resumed = found.interrupted.contains(name);
+        if found.topics.contains_key(source) && !has_records && self.new_name.is_none() && !is_resumed {
             return self.drop_empty(brokers, source, &candidates).await.map(|()| None);
         }
-        let namesake = found.topics.get(name).copied();
+        let (namesake, replace) = (found.topics.get(name).copied(), self.replace || is_resumed);
         ensure!(
-            self.replace || namesake.is_none(),
+            replace || namesake.is_none(),
             "the topic {name} exists: give another name with --as, or give --replace"
         );
         ensure!(
@@ -219,7 +254,7 @@ impl RescueOptions {
         let mut request = RescueTopicRequest {
             name: name.to_owned(),
             configs,
-            replace: self.replace,
+            replace,
             ..RescueTopicRequest::default()
         };
         let broker = any_of(brokers)?;

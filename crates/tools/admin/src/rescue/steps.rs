@@ -114,7 +114,7 @@ pub(super) async fn set_namesakes_aside(
     before: &[AsideLog],
 ) -> Result<()> {
     let (broker, mut offset) = (any_of(brokers)?, 0);
-    for Rescue { request, .. } in rescues.iter_mut().rev() {
+    for Rescue { request, .. } in rescues.iter_mut().rev().filter(|it| it.request.replace) {
         let name = request.name.clone();
         let reply = call(brokers, broker, Call::SetTopicAside(SetTopicAsideRequest { name }), 0).await?;
         let text = |entry: &ConfigEntry| format!("{}={}", entry.key, entry.value.as_deref().unwrap_or_default());

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::set_aside_call::Call;
-use metadata::proto::{Message, RescueTopicRequest, SetAsideCall, SetAsideReply};
+use metadata::proto::{Message, ReplacedTopic, RescueTopicRequest, SetAsideCall, SetAsideReply};
 use metadata::record::uuid_from;
 use metadata::schemas::{SCHEMAS_TOPIC, has_registry};
 use replicas::RescueError;
@@ -39,6 +39,13 @@ pub(crate) async fn handle(
                 }
             }
             broker.transaction_calls.foresee(open).await;
+            if logs.paths.is_empty() {
+                let named = |topic: &ReplacedTopic| ReplacedTopic {
+                    configs: Vec::new(),
+                    ..topic.clone()
+                };
+                reply.replaced = broker.shared.image.load().replaced_topics().map(named).collect();
+            }
         }
         Call::Claim(logs) => {
             let topic_id = TopicId(uuid_from(&logs.topic_id).map_err(|_| invalid("topic id"))?);

@@ -30,8 +30,11 @@ pub(crate) async fn create_topics(
     names: &[TopicName],
     client: Option<(MutationClient, Origin)>,
 ) -> Vec<Result<(), ApiError>> {
+    let image = broker.shared.image.load_full();
+    let awaits_rescue = |name: &TopicName| image.replaced_topic(name.as_str()).is_some();
+    let wanted = names.iter().filter(|name| !awaits_rescue(name));
     let request = CreateTopicsRequest {
-        topics: names.iter().map(|name| item(broker, name)).collect(),
+        topics: wanted.map(|name| item(broker, name)).collect(),
         validate_only: false,
     };
     let (client, origin) = client.unzip();
@@ -53,6 +56,12 @@ pub(crate) async fn create_topics(
         }
     };
     let result = |name: &TopicName| {
+        if awaits_rescue(name) {
+            let reason = "its rescue isn't finished: repeat `klamm log rescue`, or create the topic yourself";
+            broker.shared.note_refused_topic(name.as_str(), reason);
+            warn_once(broker, name, ErrorCode::LeaderNotAvailable, reason);
+            return Err(ApiError::new(ErrorCode::LeaderNotAvailable, reason));
+        }
         let Some(topic) = created.topics.iter().find(|topic| topic.name == name.as_str()) else {
             return Err(mismatched());
         };

@@ -28,6 +28,10 @@ impl ClusterView for ImageView {
         self.image.is_rescued_from(topic, former)
     }
 
+    fn awaits_rescue(&self, name: &TopicName) -> bool {
+        self.image.replaced_topic(name.as_str()).is_some()
+    }
+
     fn mirrored_topic(&self, name: &TopicName) -> Option<MirroredTopic> {
         let id = self.image.topic(name.as_str())?.id;
         let state = self.image.mirror_topic(id).filter(|state| !state.is_stopped())?;

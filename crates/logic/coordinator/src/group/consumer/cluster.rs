@@ -73,6 +73,11 @@ pub trait ClusterView {
         false
     }
 
+    /// Whether a rescue has set the topic of this name aside, and hasn't brought it back yet.
+    fn awaits_rescue(&self, _name: &TopicName) -> bool {
+        false
+    }
+
     /// The topic, if it belongs to a mirror and isn't stopped.
     fn mirrored_topic(&self, _name: &TopicName) -> Option<MirroredTopic> {
         None

@@ -16,6 +16,7 @@ pub(super) struct TestCluster {
     pub(super) overrides: GroupOverrides,
     /// The state of every topic.
     pub(super) mirrored: Option<MirroredTopic>,
+    pub(super) awaits_rescue: bool,
     pub(super) undo_keep_ms: i64,
     pub(super) kept: BTreeMap<TopicId, KeptView>,
     /// How often a topic was looked up by its name.
@@ -87,6 +88,10 @@ impl ClusterView for TestCluster {
     fn mirrored_topic(&self, _name: &TopicName) -> Option<MirroredTopic> {
         self.lookups.set(self.lookups.get() + 1);
         self.mirrored
+    }
+
+    fn awaits_rescue(&self, _name: &TopicName) -> bool {
+        self.awaits_rescue
     }
 
     fn undo_keep_ms(&self) -> i64 {

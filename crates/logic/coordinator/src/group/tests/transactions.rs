@@ -229,6 +229,18 @@ fn a_topic_that_was_created_again_while_no_coordinator_ran_inherits_no_offset() 
 }
 
 #[test]
+fn a_new_coordinator_keeps_the_offsets_of_a_topic_that_awaits_its_rescue() {
+    let mut cluster = TestCluster::with(&[("t", 1)]);
+    let mut first = Logged::load(Vec::new());
+    commit_with_id(&mut first, None, 5, &cluster);
+    cluster.delete("t");
+    let next = Logged::load(first.log.clone());
+    assert_eq!(next.shard.missing_topics(&cluster).len(), 1);
+    cluster.awaits_rescue = true;
+    assert_eq!(next.shard.missing_topics(&cluster), []);
+}
+
+#[test]
 fn the_removal_of_a_deleted_topics_offsets_spares_those_of_its_successor() {
     let (before, after) = recreated();
     let id = before.view("t").unwrap().id;

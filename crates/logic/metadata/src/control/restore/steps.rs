@@ -178,6 +178,7 @@ fn step_of(record: &Record) -> Option<Step> {
         // These end with the lost cluster (RESTORE-3).
         Record::RegisterBroker(_)
         | Record::HistoryMark(_)
+        | Record::ReplacedTopic(_)
         | Record::MoveNote(_)
         | Record::PinPartition(_)
         | Record::ClusterEvent(_) => None,

@@ -128,6 +128,42 @@ fn the_longest_rescued_log_leads_in_a_higher_epoch() {
 }
 
 #[test]
+fn an_interrupted_rescue_keeps_the_settings_of_the_topic_that_it_replaces() {
+    let mut cluster = Cluster::with_brokers(1, 1);
+    let (replaced, name) = (cluster.topic("t", &[1]), "t".to_owned());
+    for (key, value) in [("max.message.bytes", "7000"), ("retention.ms", "5000")] {
+        cluster.set_config(proto::ConfigResourceType::Topic, "t", key, Some(value));
+    }
+    // The repeated command finds no topic any more.
+    for _ in 0..2 {
+        let name = name.clone();
+        cluster.request(Request::SetTopicAside(proto::SetTopicAsideRequest { name }));
+        cluster.image = through_snapshot(&cluster.image);
+        let kept = cluster.image.replaced_topic("t").unwrap();
+        assert_eq!(kept.topic_id, uuid_bytes(replaced.topic_id.0));
+    }
+    cluster.request(Request::RescueTopic(proto::RescueTopicRequest {
+        name,
+        topic_id: uuid_bytes(Uuid::from_u128(77)),
+        partitions: vec![proto::RescuedPartition {
+            holders: vec![1],
+            ..Default::default()
+        }],
+        configs: vec![proto::ConfigEntry {
+            key: "retention.ms".to_owned(),
+            value: Some("-1".to_owned()),
+        }],
+        ..Default::default()
+    }));
+    let configs = cluster.image.topic_config(&TopicName::new("t"));
+    assert_eq!(
+        [&configs["max.message.bytes"], &configs["retention.ms"]],
+        ["7000", "-1"]
+    );
+    assert_eq!(cluster.image.replaced_topics().count(), 0);
+}
+
+#[test]
 fn names_that_differ_in_case_collide_only_beside_a_disk_that_ignores_case() {
     let mut cluster = Cluster::with_brokers(1, 1);
     let create = |cluster: &mut Cluster, names: &[&str]| {

@@ -2,6 +2,9 @@
 //!
 //! RESCUE-1: a rescued partition starts without a leader. The brokers with a log form its last known ELR, so the longest
 //! log leads once all of them have opened theirs. Its leader epoch is above all epochs in the logs.
+//!
+//! RESCUE-4: a rescue with `--replace` takes two changes, because the replaced topic's logs compete with the others. In between,
+//! the metadata keeps that topic's settings, groups keep their offsets, and no client creates the topic by using it.
 
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition, TopicName};
 
@@ -9,9 +12,10 @@ use super::assignment::{check_replicas, partition_records};
 use super::create_topics::{CreateTopicError, EarlierTopics, check_name, topic_configs};
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MetadataImage, PartitionRegistration, broker_ids, config_record, topic_ids};
+use crate::levels::Level;
 use crate::proto::{
-    ConfigEntry, MetadataRecord, ProducerIds, RescueTopicRequest, RescueTopicResponse, RescuedPartition, RescuedTopic,
-    SetTopicAside, SetTopicAsideRequest, SetTopicAsideResponse, Topic,
+    Config, ConfigEntry, MetadataRecord, ProducerIds, ReplacedTopic, RescueTopicRequest, RescueTopicResponse,
+    RescuedPartition, RescuedTopic, SetTopicAside, SetTopicAsideRequest, SetTopicAsideResponse, Topic,
 };
 use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes, uuid_from};
 
@@ -19,7 +23,7 @@ use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes, uuid_from};
 ///
 /// # Errors
 /// The topic has tiered records. Without its marks, the sweeper would delete them.
-pub fn set_topic_aside(
+pub(super) fn set_topic_aside(
     image: &MetadataImage,
     request: &SetTopicAsideRequest,
 ) -> Result<Decision<SetTopicAsideResponse>, ApiError> {
@@ -49,6 +53,33 @@ pub fn set_topic_aside(
     })
 }
 
+/// Sets a topic aside for a rescue, and keeps its settings (RESCUE-4).
+///
+/// # Errors
+/// As [`set_topic_aside`].
+pub fn begin_replacement(
+    image: &MetadataImage,
+    request: &SetTopicAsideRequest,
+) -> Result<Decision<SetTopicAsideResponse>, ApiError> {
+    let mut decision = set_topic_aside(image, request)?;
+    if let Some(topic) = image.topic(&request.name)
+        && image.level() >= Level::REPLACED_TOPICS
+    {
+        let config = |entry: &ConfigEntry| Config {
+            key: entry.key.clone(),
+            value: entry.value.clone(),
+            ..Config::default()
+        };
+        let replaced = ReplacedTopic {
+            name: request.name.clone(),
+            topic_id: uuid_bytes(topic.id.0),
+            configs: decision.response.configs.iter().map(config).collect(),
+        };
+        decision.records.push(replaced.into());
+    }
+    Ok(decision)
+}
+
 /// Creates the rescued topic. A request without a topic id changes nothing, and gets an unused id. A repeated request
 /// succeeds.
 ///
@@ -73,7 +104,14 @@ pub fn rescue_topic(
         None if request.name == CLUSTER_METADATA_TOPIC => return Err(refusal(CreateTopicError::ClusterMetadata)),
         None => check_name(image, &name, &EarlierTopics::default()).map_err(refusal)?,
     }
-    let configs = topic_configs(image, &name, &request.configs, context).map_err(refusal)?;
+    let replaced = image.replaced_topic(&request.name).into_iter();
+    let inherited = replaced.flat_map(|topic| &topic.configs).map(|config| ConfigEntry {
+        key: config.key.clone(),
+        value: config.value.clone(),
+    });
+    // Of two entries with one key, the later one counts.
+    let entries = Vec::from_iter(inherited.chain(request.configs.iter().cloned()));
+    let configs = topic_configs(image, &name, &entries, context).map_err(refusal)?;
     if topic_id.is_empty() {
         let topic_id = uuid_bytes(context.new_topic_id(image).0);
         return Ok(Decision::unchanged(RescueTopicResponse { topic_id }));

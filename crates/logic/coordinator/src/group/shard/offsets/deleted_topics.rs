@@ -38,6 +38,15 @@ pub(in crate::group::shard) fn is_of_deleted_topic(
     })
 }
 
+/// Whether an unfinished rescue may still bring the topic back.
+pub(in crate::group::shard) fn may_be_rescued(
+    name: &TopicName,
+    id: Option<TopicId>,
+    cluster: &dyn ClusterView,
+) -> bool {
+    cluster.awaits_rescue(name) && id.is_none_or(|id| cluster.kept_topic(id).is_none())
+}
+
 impl GroupShard {
     /// The deleted topics for which this shard still has offsets.
     pub(in crate::group::shard) fn deleted_topics(&self, cluster: &dyn ClusterView) -> Vec<CommittedTopic> {
@@ -46,6 +55,7 @@ impl GroupShard {
             stored.insert((name, offset.topic_id));
         });
         stored.retain(|(name, id)| cluster.topic(name).is_none() || is_of_deleted_topic(name, *id, cluster));
+        stored.retain(|(name, id)| !may_be_rescued(name, *id, cluster));
         let deleted: BTreeSet<_> = stored
             .into_iter()
             .map(|(name, id)| CommittedTopic::of(name, id))

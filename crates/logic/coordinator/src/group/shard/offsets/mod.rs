@@ -15,7 +15,7 @@ mod undeleted_topics;
 
 pub use complete_transaction::CompleteTransactionResponse;
 pub use deleted_topics::CommittedTopic;
-pub(super) use deleted_topics::is_of_deleted_topic;
+pub(super) use deleted_topics::{is_of_deleted_topic, may_be_rescued};
 pub use kept_offsets::{KeptOffsets, KeptOffsetsResponse, OffsetRelease, ReleaseOffsetsResponse};
 pub use mirrored_offsets::{
     ComparedLog, CopyOffsetsResponse, CopyOutcome, HeldOffset, HeldOffsetsResponse, LowerOffsetsRequest,

@@ -8,7 +8,7 @@ use types::TimestampMs;
 use crate::encoding::RecordError;
 use crate::group::record::{ShareEntry, ShareKey};
 use crate::group::shard::GroupShard;
-use crate::group::shard::offsets::is_of_deleted_topic;
+use crate::group::shard::offsets::{is_of_deleted_topic, may_be_rescued};
 use crate::group::share::{ShareDraft, ShareGroup};
 use crate::group::timers::MemberDue;
 use crate::{ClusterView, CommittedTopic, CoordinatorRecord};
@@ -91,7 +91,9 @@ impl GroupShard {
     /// The deleted topics that share groups still list.
     pub(in crate::group::shard) fn deleted_share_topics(&self, cluster: &dyn ClusterView) -> Vec<CommittedTopic> {
         let listed = self.groups.all_share().flat_map(|group| group.topics.all());
-        let deleted = listed.filter(|(id, name)| is_of_deleted_topic(name, Some(*id), cluster));
+        let deleted = listed.filter(|(id, name)| {
+            is_of_deleted_topic(name, Some(*id), cluster) && !may_be_rescued(name, Some(*id), cluster)
+        });
         let deleted: BTreeSet<CommittedTopic> = deleted.map(|(id, _)| CommittedTopic::Id(id)).collect();
         deleted.into_iter().collect()
     }
