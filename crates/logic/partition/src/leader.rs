@@ -17,6 +17,7 @@
 //!   broker epoch must match the one in the replica's follow request (KIP-841, KIP-903).
 //! - ISR-5: a member with a full log directory leaves the ISR as soon as it lacks a record. Otherwise the member would
 //!   hold the high watermark back (`leader_full_members.rs`).
+//! - ISR-7: a broker that can't keep up joins no further ISR (`leader_slow.rs`).
 
 use std::collections::BTreeMap;
 
@@ -99,6 +100,8 @@ pub struct ReplicaProgress {
     newest_follow: Option<FollowId>,
     /// Whether this leader has ever accepted the follower's log. Only a mirror notes it, which keeps the model's states few.
     has_matched: bool,
+    /// Whether the follower's broker keeps producers waiting (ISR-7).
+    is_slow: bool,
     /// The end offset that the follower has acknowledged. `None` until its log is known to match this leader's.
     pub end: Option<Offset>,
     /// The log start offset that the follower has checkpointed.
@@ -169,6 +172,7 @@ impl LeaderState {
                 follow: None,
                 newest_follow: None,
                 has_matched: false,
+                is_slow: false,
                 end: None,
                 log_start: Offset::ZERO,
                 caught_up_at: now,
@@ -369,7 +373,7 @@ impl LeaderState {
         joins.into_iter().find_map(|id| self.propose_join(id, eligible))
     }
 
-    /// Proposes to add a replica to the ISR, if it may join (ISR-2, ISR-3).
+    /// Proposes to add a replica to the ISR, if it may join (ISR-2, ISR-3, ISR-7).
     pub fn propose_join(
         &mut self,
         replica: BrokerId,
@@ -382,7 +386,8 @@ impl LeaderState {
         let end = remote.end?;
         let reached = remote.follow.is_some() && end >= self.high_watermark && end >= self.epoch_start;
         let has_start = remote.log_start >= self.log_start.min(self.high_watermark);
-        if !reached || !has_start || eligible(replica) != Some(remote.broker_epoch) {
+        let keeps_up = !remote.is_slow || self.is_under_min_isr();
+        if !reached || !has_start || !keeps_up || eligible(replica) != Some(remote.broker_epoch) {
             return None;
         }
         let mut members = self.isr.committed().to_vec();
@@ -469,6 +474,8 @@ mod follow_requests;
 mod full_members;
 #[path = "leader_idle.rs"]
 mod idle;
+#[path = "leader_slow.rs"]
+mod slow;
 #[path = "leader_unreachable.rs"]
 mod unreachable;
 

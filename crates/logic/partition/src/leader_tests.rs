@@ -63,6 +63,19 @@ fn ack(replica: i32, id: u64, end: i64) -> FollowerAck {
 }
 
 #[test]
+fn a_slow_broker_joins_only_an_isr_below_its_minimum_or_when_it_has_recovered() {
+    for (min, joins_at_once) in [(2, false), (3, true)] {
+        let mut state = leader(&[1, 2], min);
+        assert_eq!(state.on_slow_followers(&[BrokerId(3)], &everyone).isr_proposal, None);
+        let followed = state.on_follow(&follow(3, 1, 10, 2), &log(10), &everyone, TimestampMs(1));
+        assert_eq!(followed.unwrap().1.isr_proposal.is_some(), joins_at_once);
+        assert_eq!(state.on_tick(&everyone, TimestampMs(2)).isr_proposal, None);
+        let recovered = state.on_slow_followers(&[], &everyone);
+        assert_eq!(recovered.isr_proposal.is_some(), !joins_at_once);
+    }
+}
+
+#[test]
 fn a_late_follower_of_a_mirror_keeps_nothing_that_an_earlier_leader_has_fetched() {
     let mut state = leader(&[1, 2], 2);
     state.lead_mirror();

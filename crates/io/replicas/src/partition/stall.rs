@@ -82,6 +82,17 @@ impl Partition {
         has_proposed
     }
 
+    /// Keeps these followers out of the ISR, and lets the others in (ISR-7).
+    pub(crate) fn note_slow_followers(&self, slow: &[BrokerId]) {
+        let wakes = {
+            let mut state = self.lock();
+            let Role::Leader(leader) = &mut state.role else { return };
+            let effects = leader.on_slow_followers(slow, &|id| self.shared.eligible(self.id, id));
+            state.settle(effects)
+        };
+        self.run(wakes);
+    }
+
     #[cfg(test)]
     pub(crate) fn has_refused(&self) -> bool {
         self.lock().refused_at.is_some()

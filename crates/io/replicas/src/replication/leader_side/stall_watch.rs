@@ -8,8 +8,10 @@
 //! A follower stays unreachable until its next message, and leaves every ISR that waits for it meanwhile (ISR-6).
 //! Otherwise a producer that sends one request at a time would wait anew for each partition. A leader without a
 //! controller can't change its ISR, and becomes stranded instead (STALL-1).
+//!
+//! A follower that has held a high watermark back for half a session timeout is also *slow*, for a whole one (ISR-7).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,6 +60,10 @@ pub struct StallWatch {
     heard: BTreeMap<BrokerId, Instant>,
     unreachable: Awaited,
     had_lease: bool,
+    /// When each slow follower was last a suspect.
+    slow: BTreeMap<BrokerId, Instant>,
+    /// The partitions that know of slow followers.
+    warned: BTreeSet<TopicIdPartition>,
 }
 
 impl StallWatch {
@@ -79,6 +85,8 @@ impl StallWatch {
             heard: BTreeMap::new(),
             unreachable: Awaited::new(),
             had_lease: true,
+            slow: BTreeMap::new(),
+            warned: BTreeSet::new(),
         }
     }
 
@@ -89,6 +97,7 @@ impl StallWatch {
             let busy = self.replicas.shared().activity.busy();
             self.note_signs();
             let suspects = self.note_stalls(&busy).await;
+            self.note_slow(&suspects, &busy).await;
             self.try_ports(suspects).await;
             let mut pause = self.round * u32::try_from(busy.len() / REPLICAS_A_ROUND + 1).unwrap_or(1);
             if !self.unreachable.is_empty() {
@@ -150,6 +159,25 @@ impl StallWatch {
             }
         }
         suspects
+    }
+
+    /// Tells the leaders which followers are slow. A leader is busy while a follower outside its ISR replicates.
+    async fn note_slow(&mut self, suspects: &Awaited, busy: &[TopicIdPartition]) {
+        self.slow.extend(suspects.keys().map(|id| (*id, Instant::now())));
+        self.slow.retain(|_, at| at.elapsed() < self.round * SESSION_ROUNDS);
+        let slow = Vec::from_iter(self.slow.keys().copied());
+        if !slow.is_empty() {
+            self.warned.extend(busy);
+        }
+        for id in &self.warned {
+            consume_budget().await;
+            if let Some(partition) = self.replicas.partition(*id) {
+                partition.note_slow_followers(&slow);
+            }
+        }
+        if slow.is_empty() {
+            self.warned.clear();
+        }
     }
 
     async fn try_ports(&mut self, mut suspects: Awaited) {

@@ -56,10 +56,8 @@ async fn keep_sending(lone: &LoneReplicas, time: Duration) {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_slow_follower_is_reachable_while_it_sends_anything() {
-    let (lone, partition) = stalled().await;
-    let request = FollowRequest {
+fn first_request() -> FollowRequest {
+    FollowRequest {
         replica: FOLLOWER,
         broker_epoch: BrokerEpoch(2),
         follow_id: FollowId(1),
@@ -68,9 +66,14 @@ async fn a_slow_follower_is_reachable_while_it_sends_anything() {
         acknowledgeable_end: Offset::ZERO,
         last_epoch: LeaderEpoch::NONE,
         doubtful_from: None,
-    };
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_follower_is_reachable_while_it_sends_anything() {
+    let (lone, partition) = stalled().await;
     let reply = partition.on_follow(
-        &request,
+        &first_request(),
         (Offset::ZERO, Offset::ZERO),
         Arc::new(FollowerStream::default()),
         true,
@@ -82,6 +85,46 @@ async fn a_slow_follower_is_reachable_while_it_sends_anything() {
     assert!(partition.is_stranded());
     keep_sending(&lone, LONG).await;
     assert!(!partition.is_stranded());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_joins_no_isr_while_it_keeps_the_producers_of_another_partition_waiting() {
+    let disk = Arc::new(MemoryFileSystem::new());
+    let lone = LoneReplicas::on_disk(&["a", "b"], &["/data"], disk, BlockingPool::Inline).await;
+    let (network, config) = (Arc::new(NoNetwork::default()), lone_config(&["/data"]));
+    tokio::spawn(StallWatch::new(Arc::clone(&lone.replicas), network, Delays::default(), &config).run());
+    let [waiting, joined] = ["a", "b"].map(|topic| lone.replicas.partition_by_name(topic, PartitionIndex(0)).unwrap());
+    let lead_alone = |partition: &Partition| {
+        partition.apply_registration(&PartitionRegistration {
+            leader_epoch: LeaderEpoch(8),
+            partition_epoch: PartitionEpoch(8),
+            ..PartitionRegistration::new(vec![BrokerId(1), FOLLOWER], vec![BrokerId(1)])
+        });
+    };
+    elect(&waiting, 7);
+    lead_alone(&joined);
+    for partition in [&waiting, &joined] {
+        partition.append(batch(), Acks::Leader, None).unwrap();
+    }
+    let stream = Arc::new(FollowerStream::default());
+    let request = FollowRequest {
+        leader_epoch: LeaderEpoch(8),
+        ..first_request()
+    };
+    joined.on_follow(&request, (Offset::ZERO, Offset::ZERO), Arc::clone(&stream) as _, true);
+    keep_sending(&lone, LONG).await;
+    let ack = rpc::proto::Ack {
+        follow_id: 1,
+        end: 1,
+        log_end: 1,
+        log_start_offset: 0,
+    };
+    joined.on_ack(&*stream, &ack);
+    keep_sending(&lone, LONG).await;
+    assert!(!joined.counts(FOLLOWER));
+    lead_alone(&waiting);
+    keep_sending(&lone, LONG).await;
+    assert!(joined.counts(FOLLOWER));
 }
 
 #[tokio::test(start_paused = true)]
