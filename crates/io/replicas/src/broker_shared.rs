@@ -20,6 +20,7 @@ use crate::metadata::{MetadataConfirmation, Peers, SessionLease, Witnesses};
 use crate::metrics::ReplicaMetrics;
 use crate::partition::Activity;
 use crate::refused_topics::RefusedTopics;
+use crate::repair_turns::RepairTurns;
 use crate::replication::{FollowerSigns, UnsharedStarts};
 use crate::sync_queue::SyncQueue;
 use crate::write_gate::WriteGate;
@@ -111,6 +112,8 @@ pub(crate) struct DirectoryQueues {
     pub(crate) gate: WriteGate,
     /// The logs that wait for a commit or a sync.
     pub(crate) syncs: SyncQueue,
+    /// The repairs that wait for the disk time that clients leave.
+    pub(crate) repairs: Arc<RepairTurns>,
     /// Notified when a log start offset or a promise to sync has to be checkpointed at once.
     pub(crate) checkpoint_due: Notify,
 }
@@ -143,6 +146,7 @@ impl BrokerShared {
         let directories = WriteGate::all(config).into_iter().map(|gate| DirectoryQueues {
             gate,
             syncs: SyncQueue::default(),
+            repairs: Arc::default(),
             checkpoint_due: Notify::new(),
         });
         let shared = Arc::new(Self {

@@ -20,6 +20,7 @@ mod metrics;
 pub mod misdirected;
 mod partition;
 mod refused_topics;
+mod repair_turns;
 mod replication;
 mod sync_queue;
 pub mod testing;
@@ -50,4 +51,5 @@ pub use partition::{
     ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange,
 };
 pub use partition::{Prefetch, RemoteRead, TierStatus};
+pub use repair_turns::RepairTurn;
 pub use replication::{ReplicaFetchers, ReplicationServer, StallWatch, report_isr_changes, report_log_starts};

@@ -12,6 +12,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use types::TopicIdPartition;
 
+use crate::repair_turns::RepairTurn;
+
 /// A longer `flush.ms` is shortened to this, so that few deadlines exist.
 const DELAY_MAX: Duration = Duration::from_secs(5);
 /// An acknowledgement that has waited this long for its sync shows a disk that is behind.
@@ -28,6 +30,8 @@ pub(crate) struct SyncRequest {
     pub(crate) since: Instant,
     /// Whether an acknowledgement may wait for it.
     pub(crate) is_urgent: bool,
+    /// The turns of the repairs that have written the records. They end with the request.
+    pub(crate) turns: Vec<Arc<RepairTurn>>,
 }
 
 #[derive(Debug)]
@@ -52,10 +56,16 @@ pub(crate) struct SyncQueue {
 }
 
 impl SyncQueue {
-    /// Adds a request, unless the log has one that is as urgent.
-    pub(crate) fn push(&self, id: TopicIdPartition, tail: Arc<LogTail>, within: Duration) {
-        let within = within.min(DELAY_MAX);
-        if !tail.request(within) {
+    /// Adds a request, unless the log has one that is as urgent. A repair's request is always added, and is due at once.
+    pub(crate) fn push(
+        &self,
+        id: TopicIdPartition,
+        tail: Arc<LogTail>,
+        within: Duration,
+        turn: Option<&Arc<RepairTurn>>,
+    ) {
+        let within = turn.map_or(within.min(DELAY_MAX), |_| Duration::ZERO);
+        if !tail.request(within) && turn.is_none() {
             return;
         }
         let mut state = self.state.lock();
@@ -71,6 +81,7 @@ impl SyncQueue {
             tail,
             since: *since,
             is_urgent: within.is_zero(),
+            turns: Vec::from_iter(turn.cloned()),
         });
     }
 
@@ -94,10 +105,9 @@ impl SyncQueue {
         self.state.lock().oldest_taken = since;
     }
 
-    /// Notes that a request is durable. The next one will probably wait as long, so the disk counts as behind for that time.
-    pub(crate) fn on_finished(&self, request: &SyncRequest) {
-        let waited = request.since.elapsed();
-        if request.is_urgent && waited >= SLOW_WAIT {
+    /// Notes a client's wait for a sync. The next one will probably wait as long, so the disk counts as behind for that time.
+    pub(crate) fn on_client_served(&self, waited: Duration) {
+        if waited >= SLOW_WAIT {
             let mut state = self.state.lock();
             state.behind_until = state.behind_until.max(Some(Instant::now() + waited.min(BEHIND_MAX)));
         }

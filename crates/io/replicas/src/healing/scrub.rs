@@ -161,11 +161,15 @@ impl ReplicaManager {
             return Some(());
         };
         loop {
+            // Clients may wait for a check without a pace.
+            let mut turn = None;
             if let Some(pace) = pace {
                 pace.wait().await;
+                turn = Some(partition.repair_turns().take(STEP_BYTES).await);
             }
             let step = move |partition: &Partition| (partition.check_on(&mut check, STEP_BYTES), check);
             let (stepped, back) = self.on_disk_of(partition, step).await?;
+            drop(turn);
             let (bytes, is_done) = stepped.ok()?;
             if let Some(pace) = pace {
                 pace.on_read(bytes, self.is_disk_busy(partition.directory()));

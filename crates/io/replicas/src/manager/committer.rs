@@ -103,11 +103,11 @@ impl Committer {
                 biased;
                 Some(ended) = self.running.next() => match ended {
                     Ended::Commit(requests) => {
-                        requests.iter().for_each(|request| queue.on_finished(request));
+                        requests.iter().for_each(|request| self.note_wait(request));
                         self.on_committed(requests);
                     }
                     Ended::Sync(request) => {
-                        queue.on_finished(&request);
+                        self.note_wait(&request);
                         self.on_synced(&request);
                     }
                     Ended::Relief => self.next_relief = Some(Instant::now() + RELIEF_PAUSE),
@@ -115,6 +115,18 @@ impl Committer {
                 () = queue.changed() => {}
                 () = async { sleep_until(deadline.unwrap_or_else(Instant::now)).await }, if deadline.is_some() => {}
             }
+        }
+    }
+
+    /// Reports how long a finished request has waited, if a client has waited with it.
+    fn note_wait(&self, request: &SyncRequest) {
+        if request.is_urgent && request.turns.is_empty() {
+            let (queues, waited) = (
+                &self.replicas.shared.directories[self.directory],
+                request.since.elapsed(),
+            );
+            queues.syncs.on_client_served(waited);
+            queues.repairs.on_client_served(waited);
         }
     }
 
@@ -168,10 +180,12 @@ impl Committer {
     }
 
     /// Starts a log's sync. Requests that arrive during a sync share the next one.
-    fn sync(&mut self, request: SyncRequest) {
+    fn sync(&mut self, mut request: SyncRequest) {
         if let Some(next) = self.syncs.get_mut(&request.id) {
-            let is_urgent = request.is_urgent;
-            next.get_or_insert(request).is_urgent |= is_urgent;
+            let (is_urgent, mut turns) = (request.is_urgent, std::mem::take(&mut request.turns));
+            let next = next.get_or_insert(request);
+            next.is_urgent |= is_urgent;
+            next.turns.append(&mut turns);
             return;
         }
         self.syncs.insert(request.id, None);

@@ -23,7 +23,7 @@ use super::removal::name_of;
 use crate::logs::LogManagerError;
 use crate::partition::{Adoption, NewDirectory, Partition, RelocationError};
 
-/// A log is copied to its future replica in chunks of this size. Each chunk is one job on a thread pool.
+/// A log is copied to its future replica in chunks of at most this size. Each chunk is one job on a thread pool, and one turn on both disks.
 const CHUNK_BYTES: u64 = 4 << 20;
 /// The future replica may replace the current log when no more than this many bytes are left to copy.
 const NEAR_BYTES: u64 = 1 << 20;
@@ -234,11 +234,15 @@ impl ReplicaManager {
             if !self.still_moves(moving) {
                 return self.abandon(moving, copy).await;
             }
+            let [source, target] = [from, moving.to].map(|at| &self.shared.directories[at].repairs);
+            let chunk_bytes = CHUNK_BYTES.min(source.window_bytes()).min(target.window_bytes());
+            let turns = tokio::join!(source.take(chunk_bytes), target.take(chunk_bytes));
             let content = partition.content();
             let work = {
                 let content = content.clone();
                 move || {
-                    let copied = copy.copy(&content, CHUNK_BYTES);
+                    let copied = copy.copy(&content, chunk_bytes);
+                    drop(turns);
                     (copy, copied)
                 }
             };

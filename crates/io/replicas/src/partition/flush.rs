@@ -11,6 +11,7 @@ use types::Offset;
 use super::LogOffsets;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
+use crate::repair_turns::RepairTurn;
 
 /// With a journal, every record is committed within this time. Without one, the periodic sync takes up to 40 s.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -38,10 +39,15 @@ pub(crate) enum SyncNeed {
 impl Partition {
     /// Asks the directory's committer to make the log durable.
     pub(super) fn request_flush(&self, due: Option<SyncDue>) {
+        self.request_flush_in(None, due);
+    }
+
+    /// The same for the records of a repair, whose `turn` then lasts until they are durable.
+    pub(super) fn request_flush_in(&self, turn: Option<&Arc<RepairTurn>>, due: Option<SyncDue>) {
         if let Some(SyncDue { within, tail }) = due {
             self.shared.directories[self.directory()]
                 .syncs
-                .push(self.id, tail, within);
+                .push(self.id, tail, within, turn);
         }
     }
 

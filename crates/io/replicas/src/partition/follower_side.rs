@@ -22,6 +22,7 @@ use super::gauges::StateGuard;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 use super::writer::{NotWritten, Written};
+use crate::repair_turns::RepairTurn;
 
 /// This follower's offsets after it has written the batches that the leader sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -164,12 +165,18 @@ impl Partition {
         })
     }
 
-    /// Writes the leader's batches to the log unchanged, after checking their CRC, order and leader epochs.
+    /// Writes the leader's batches to the log unchanged, after checking their CRC, order and leader epochs. Old records
+    /// come with their `turn`.
     ///
     /// # Errors
     /// The batches are invalid or out of order, this replica no longer follows, or the write failed. Nothing was
     /// appended.
-    pub(crate) fn on_push(&self, follow_id: FollowId, push: &Push) -> Result<PushOutcome, PushError> {
+    pub(crate) fn on_push_in(
+        &self,
+        turn: Option<&Arc<RepairTurn>>,
+        follow_id: FollowId,
+        push: &Push,
+    ) -> Result<PushOutcome, PushError> {
         tracing::trace!(id = %self.id, follow = push.follow_id, base = push.base_offset, bytes = push.records.len(),
             high_watermark = push.high_watermark, "received batches from the leader");
         let now = self.shared.clock.now();
@@ -184,15 +191,20 @@ impl Partition {
         }
         self.shared.metrics.replicated_bytes.inc_by(push.records.len() as u64);
         self.run(taken.wakes);
-        self.request_flush(taken.flush);
+        self.request_flush_in(turn, taken.flush);
         Ok(taken.outcome)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn on_push(&self, follow_id: FollowId, push: &Push) -> Result<PushOutcome, PushError> {
+        self.on_push_in(None, follow_id, push)
     }
 
     /// Handles the leader's acceptance of this follower's log. The log takes over the leader's removal horizon before
     /// it gets any batch (OLD-2).
     ///
     /// # Errors
-    /// As [`Partition::on_push`]. The caller must then end the replication session.
+    /// As [`Partition::on_push_in`]. The caller must then end the replication session.
     pub(crate) fn on_accepted(&self, answer: &FollowAppends) -> Result<(), PushError> {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();

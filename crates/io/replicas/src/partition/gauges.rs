@@ -128,6 +128,10 @@ impl SharedGauges {
         self.latest_offset.store(latest.map_or(-1, |offset| offset.0), Release);
     }
 
+    pub(super) fn is_under_min_isr(&self) -> bool {
+        self.under_min_isr.load(Acquire)
+    }
+
     pub(super) fn load(&self) -> ReplicaGauges {
         let latest = self.latest_offset.load(Acquire);
         let start = self.transaction_start.load(Acquire);

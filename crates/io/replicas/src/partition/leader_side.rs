@@ -16,7 +16,7 @@ use types::{BrokerId, FollowId, LeaderEpoch, Offset};
 
 use super::barrier::Rounds;
 use super::partition::{LogEpochs, Partition, Role, State};
-use super::push_stream::PushStream;
+use super::push_stream::{PushKind, PushStream};
 use super::tiered::producers_before;
 use super::writer::handed_over;
 
@@ -39,8 +39,17 @@ pub(super) struct FollowSlot {
     log_start: Offset,
     /// The leader's removal horizon when it accepted the follower.
     removal_horizon: Offset,
-    /// The end offset and the size in bytes of each message that the follower hasn't acknowledged yet.
-    in_flight: VecDeque<(Offset, usize)>,
+    /// The follower's log end offset, as last acknowledged.
+    written_end: Offset,
+    in_flight: VecDeque<Unacknowledged>,
+}
+
+/// A push that the follower hasn't written yet.
+#[derive(Debug)]
+struct Unacknowledged {
+    end: Offset,
+    bytes: usize,
+    kind: PushKind,
 }
 
 impl FollowSlot {
@@ -60,7 +69,9 @@ impl Drop for FollowSlot {
     /// Subtracts this partition's unacknowledged bytes from the stream's total, so that they no longer count toward the
     /// stream's limit.
     fn drop(&mut self) {
-        self.stream.freed(self.in_flight.iter().map(|(_, bytes)| bytes).sum());
+        for sent in &self.in_flight {
+            self.stream.freed(sent.kind, sent.bytes);
+        }
     }
 }
 
@@ -96,8 +107,15 @@ pub(crate) enum NextPush {
     Push {
         /// The message.
         push: Push,
+        /// The window that its records count towards.
+        kind: PushKind,
         /// Whether the log has further records. Later appends notify the stream by themselves.
         has_more: bool,
+    },
+    /// The next records are old, and the caller has asked only for new ones.
+    Old {
+        /// Whether the partition takes no writes until a follower has caught up.
+        is_under_min_isr: bool,
     },
     /// There is nothing to send, or the follower no longer replicates the partition.
     Nothing,
@@ -209,6 +227,7 @@ impl Partition {
                         sent_log_start: Offset(-1),
                         log_start,
                         removal_horizon: own.removal_horizon,
+                        written_end: offset,
                         in_flight: VecDeque::new(),
                     });
                     self.log_starts.notify_waiters();
@@ -268,7 +287,7 @@ impl Partition {
     pub(crate) fn in_flight(&self, stream: &dyn PushStream, follow_id: FollowId) -> usize {
         let state = self.lock();
         let slot = state.slots.iter().find(|slot| slot.is_of(stream, follow_id));
-        slot.map_or(0, |slot| slot.in_flight.iter().map(|(_, bytes)| bytes).sum())
+        slot.map_or(0, |slot| slot.in_flight.iter().map(|sent| sent.bytes).sum())
     }
 
     /// The next message for the follower: record batches, or only a new high watermark or log start offset.
@@ -277,6 +296,7 @@ impl Partition {
         stream: &dyn PushStream,
         follow_id: FollowId,
         max_bytes: usize,
+        takes_old: bool,
         cold: Option<ColdRead>,
     ) -> NextPush {
         let mut state = self.lock();
@@ -300,7 +320,15 @@ impl Partition {
             leader_log_end: log_end.0,
             ..Push::default()
         };
+        let kind = match slot.written_end < high_watermark {
+            true => PushKind::Old,
+            false => PushKind::New,
+        };
         if slot.next_offset < log_end && max_bytes > 0 {
+            if kind == PushKind::Old && !takes_old {
+                let is_under_min_isr = self.gauges.is_under_min_isr();
+                return NextPush::Old { is_under_min_isr };
+            }
             let wanted = ReadRequest::at_least_one(slot.next_offset..log_end, max_bytes);
             // Discards the disk read if the follower's next offset has changed meanwhile.
             let cold = cold.filter(|cold| cold.from == slot.next_offset);
@@ -308,7 +336,11 @@ impl Partition {
                 Ok(CachedRead::Cold(read)) => return NextPush::Cold(slot.next_offset, read),
                 Ok(CachedRead::Found(read)) if !read.is_empty() => {
                     slot.next_offset = read.next_offset;
-                    slot.in_flight.push_back((read.next_offset, read.size_bytes));
+                    slot.in_flight.push_back(Unacknowledged {
+                        end: read.next_offset,
+                        bytes: read.size_bytes,
+                        kind,
+                    });
                     // A follower in the ISR appends at about the same time as the leader.
                     if slot.next_offset <= high_watermark {
                         push.appended_ms = state.log.last_append_at(slot.next_offset.plus(-1)).0;
@@ -334,7 +366,7 @@ impl Partition {
         slot.sent_high_watermark = high_watermark;
         slot.sent_log_start = log_start;
         let has_more = slot.next_offset < log_end;
-        NextPush::Push { push, has_more }
+        NextPush::Push { push, kind, has_more }
     }
 
     /// Handles a follower's acknowledgement. It is ignored unless it arrived on the stream on which the follower
@@ -353,11 +385,10 @@ impl Partition {
             let Some(slot) = state.slots.iter_mut().find(|slot| counts(slot)) else {
                 return;
             };
-            let mut freed = 0;
-            while let Some((_, bytes)) = slot.in_flight.pop_front_if(|(sent, _)| *sent <= log_end) {
-                freed += bytes;
+            slot.written_end = log_end;
+            while let Some(sent) = slot.in_flight.pop_front_if(|sent| sent.end <= log_end) {
+                slot.stream.freed(sent.kind, sent.bytes);
             }
-            slot.stream.freed(freed);
             // It goes back for a moment if the follower had to take a batch that begins below the log start offset.
             if log_start != slot.log_start {
                 slot.log_start = log_start;

@@ -40,6 +40,7 @@ mod progress;
 mod push_stream;
 mod read;
 mod relocation;
+mod repair_turn;
 mod role;
 #[cfg(test)]
 mod role_tests;
@@ -77,7 +78,7 @@ pub(crate) use partition_settings::resolve;
 pub use prefetch::Prefetch;
 pub(crate) use prefetch::RunningPrefetches;
 pub(crate) use progress::Setback;
-pub(crate) use push_stream::PushStream;
+pub(crate) use push_stream::{PushKind, PushStream};
 pub use read::{ReadError, ReadRequest, ReadResult, ReadWaiter};
 pub(crate) use relocation::{Adoption, NewDirectory, RelocationError};
 pub use role::RoleChange;

@@ -5,6 +5,15 @@ use std::fmt::Debug;
 
 use types::FollowId;
 
+/// Whether producers may wait for the records of a push. Each kind has its own window (REPL-1).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PushKind {
+    /// The follower has written all committed records.
+    New,
+    /// The follower lacks committed records, so it is outside the ISR. The push may wait there for the disk (REPL-8).
+    Old,
+}
+
 /// A replication stream that carries the records of many partitions from the leader to one follower.
 pub(crate) trait PushStream: Debug + Send + Sync {
     /// Notifies the stream that the partition of replication session `follow` has records to send to the follower.
@@ -16,7 +25,7 @@ pub(crate) trait PushStream: Debug + Send + Sync {
 
     /// Subtracts `bytes` from the stream's count of unacknowledged bytes, after an acknowledgement or when replication
     /// ends (REPL-1).
-    fn freed(&self, bytes: usize);
+    fn freed(&self, kind: PushKind, bytes: usize);
 
     /// Asks the follower whether the replication session `follow` is still current (BARRIER-1).
     fn check_epoch(&self, follow: FollowId, round: u64);
@@ -31,6 +40,6 @@ pub(super) struct NoStream;
 impl PushStream for NoStream {
     fn mark_ready(&self, _: FollowId) {}
     fn mark_moved(&self, _: FollowId) {}
-    fn freed(&self, _: usize) {}
+    fn freed(&self, _: PushKind, _: usize) {}
     fn check_epoch(&self, _: FollowId, _: u64) {}
 }

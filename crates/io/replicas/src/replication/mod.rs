@@ -5,7 +5,7 @@
 //! lane carries the others. The leader's broker serves both (`leader_side`). Each partition on a stream has a *follow*:
 //! a request for all records from an offset on. The leader pushes these records, and the follower acknowledges them.
 //!
-//! - REPL-1: unacknowledged bytes on a stream are bounded.
+//! - REPL-1: unacknowledged bytes on a stream are bounded, for new and for old records apart.
 //! - REPL-2: a partition that fails doesn't stop the others on its stream.
 //! - A new high watermark or log start offset waits briefly to share a message with records (REPL-3, in
 //!   `leader_side/follower_stream`).
@@ -14,6 +14,7 @@
 //! - Partitions whose producers wait for the follower don't queue behind those that catch up (REPL-6, in
 //!   `leader_side/follower_stream`).
 //! - The truncations after a change of leaders share their wait for the disk (REPL-7, in `follower_side/truncations`).
+//! - Old records wait for the disk time that clients leave, and hold up no others (REPL-8, in `follower_side/old_records`).
 
 mod follower_side;
 mod leader_side;

@@ -215,7 +215,7 @@ impl RestoredReplica {
 
     /// Appends the next batches, which come from `object` and match its checksum.
     pub(super) async fn append(&self, tier: &Tier, object: &str, bytes: Bytes) -> Result<(), Stop> {
-        self.partition.leader_disk_ready(bytes.len()).await;
+        let turn = self.partition.repair_turn(bytes.len()).await;
         let (epoch, start, mut losses) = (
             self.epoch,
             (self.lowest_epoch(), self.local_start()),
@@ -228,6 +228,7 @@ impl RestoredReplica {
                 appended => appended.map(|()| (losses, None)),
             };
         let (losses, refusal) = tier.with_log(&self.partition, work).await?;
+        self.partition.sync_in_turn(turn);
         *self.losses.lock() = losses;
         refusal.map_or(Ok(()), |reason| {
             let name = object.to_owned();

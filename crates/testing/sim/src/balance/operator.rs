@@ -150,7 +150,7 @@ impl World {
     }
 
     /// Repeats a request until it is confirmed.
-    pub(super) fn change_topic(&mut self, topic: &'static str, action: Action) -> Outcome {
+    pub(crate) fn change_topic(&mut self, topic: &'static str, action: Action) -> Outcome {
         let what = format!("{action:?} of {topic}");
         self.note(format_args!("{what}"));
         let mut administrator = Administrator::without_ledger(Client::new(self.clients.clone(), self.seed()));

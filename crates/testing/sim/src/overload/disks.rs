@@ -18,6 +18,7 @@ impl World {
     pub(super) fn slow_disk(&self, node: NodeId, bytes_per_ms: u64, until_ms: u64) -> Option<()> {
         let host = self.hosts.get(&node)?;
         let running = host.running.as_ref()?;
+        let health = running.parts.lock().context.as_ref()?.replicas.logs().health(0).clone();
         let (sync_time, clock) = (host.sync_time.clone(), running.scope.clock().clone());
         running.scope.handle().spawn(async move {
             let sync_ms = SMALL_STEP_BYTES.checked_div(bytes_per_ms).unwrap_or(until_ms);
@@ -25,7 +26,6 @@ impl World {
             clock.sleep_until(until_ms).await;
             sync_time.send_replace(Duration::ZERO);
         });
-        let health = running.parts.lock().context.as_ref()?.replicas.logs().health(0).clone();
         let (disk, answers, clock) = (host.disk.clone(), host.gate.clone(), running.scope.clock().clone());
         running.scope.handle().spawn(async move {
             while clock.now_ms() < until_ms {

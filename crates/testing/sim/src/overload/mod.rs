@@ -7,6 +7,8 @@ mod course;
 mod disks;
 mod links;
 #[cfg(test)]
+mod refill_tests;
+#[cfg(test)]
 mod tests;
 
 pub(crate) use course::{SETTINGS, chaos};

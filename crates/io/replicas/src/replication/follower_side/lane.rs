@@ -16,6 +16,7 @@ use rpc::proto::{Ack, AckBatch, FollowPartition, FollowerToLeader, Lane, LeaderT
 use tokio::time::{Instant, sleep_until};
 use types::{Backoff, FollowId, TopicIdPartition};
 
+use self::old_records::OldRecords;
 use self::truncations::Truncations;
 use super::arrivals::Arrivals;
 use super::commands::{Commands, LaneCommand};
@@ -27,6 +28,8 @@ use crate::partition::{AckQueue, FollowTurn, Partition, Setback};
 
 #[path = "leader_messages.rs"]
 mod leader_messages;
+#[path = "old_records.rs"]
+mod old_records;
 #[cfg(test)]
 #[path = "pair.rs"]
 mod pair;
@@ -66,6 +69,7 @@ pub(super) struct LaneTask {
     by_follow: HashMap<FollowId, TopicIdPartition>,
     retries: BTreeSet<(Instant, TopicIdPartition)>,
     truncations: Truncations,
+    old: OldRecords,
     acks: Arc<AckQueue>,
     /// The numbers of the liveness probes sent on this stream that the leader hasn't answered yet (see
     /// `metadata/peers`).
@@ -88,6 +92,7 @@ impl LaneTask {
             by_follow: HashMap::new(),
             retries: BTreeSet::new(),
             truncations: Truncations::default(),
+            old: OldRecords::default(),
             acks: Arc::new(AckQueue::default()),
             questions: VecDeque::new(),
             loss_noted: None,
@@ -135,6 +140,7 @@ impl LaneTask {
             }
             self.retries.clear();
             self.truncations = Truncations::default();
+            self.old = OldRecords::default();
             let until = Instant::now() + backoff.next_pause();
             loop {
                 tokio::select! {
@@ -196,6 +202,7 @@ impl LaneTask {
         }
         loop {
             let retry = self.retries.first().map(|(at, _)| *at);
+            self.ask_for_turn();
             tokio::select! {
                 message = rx.recv() => {
                     let message = message.ok_or(Closed)?;
@@ -223,6 +230,10 @@ impl LaneTask {
                     send(&tx, ToLeader::Probe(Probe {})).await?;
                 }
                 () = self.truncations.due() => self.truncate(&tx).await?,
+                () = self.old.due() => {
+                    self.write_old(&tx).await?;
+                    self.send_acks(&tx).await?;
+                }
                 () = acks.marked() => self.send_acks(&tx).await?,
                 command = commands.recv() => {
                     let Some(command) = command else { return Ok(()) };
@@ -273,6 +284,7 @@ impl LaneTask {
     fn forget(&mut self, id: TopicIdPartition) -> Option<FollowId> {
         let follow_id = self.followed.get_mut(&id)?.follow_id.take()?;
         self.by_follow.remove(&follow_id);
+        self.old.forget(follow_id);
         Some(follow_id)
     }
 

@@ -105,6 +105,53 @@ async fn a_small_push_to_a_synced_log_is_acknowledged_once_and_a_large_one_frees
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn old_records_wait_for_their_turn_and_later_ones_keep_their_place() {
+    let (leader, follower) = (Side::new().await, Side::new().await);
+    leader.lead(1);
+    leader.append(&TEN);
+    let other_repair = follower.partition.repair_turns().take(1 << 20).await;
+    let during = async {
+        for _ in 0..3 {
+            sleep(Duration::from_secs(1)).await;
+            leader.append(&TEN);
+        }
+        assert_eq!(follower.offsets(), (0, 0));
+        drop(other_repair);
+        sleep(Duration::from_millis(100)).await;
+        assert_eq!(follower.offsets(), (0, 40));
+    };
+    assert_eq!(tokio::join!(follower.follow(&leader), during).0, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_of_the_isr_needs_no_turn() {
+    let (leader, follower) = (Side::new().await, Side::new().await);
+    leader.assign_with_isr(1, 1, vec![BrokerId(1), BrokerId(2)]);
+    leader.append(&TEN);
+    let (_other_repair, began) = (follower.partition.repair_turns().take(1 << 20).await, Instant::now());
+    follower.follow_until(&leader, || follower.offsets().1 > 0).await;
+    assert!(began.elapsed() < Duration::from_secs(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_move_between_directories_waits_for_its_turn_on_both() {
+    let side = Side::new().await;
+    for directory in &side.lone.shared.directories {
+        let (other_repair, began) = (directory.repairs.take(1 << 20).await, Instant::now());
+        let release = async {
+            sleep(Duration::from_secs(1)).await;
+            drop(other_repair);
+        };
+        let moved = async {
+            move_to_other_directory(&side).await;
+            began.elapsed().as_secs()
+        };
+        assert_eq!(tokio::join!(moved, release).0, 1);
+        sleep(Duration::from_secs(10)).await;
+    }
+}
+
 /// A leader that has deleted a key and removed its tombstone, and a follower that was away meanwhile.
 async fn away_during_a_deletion() -> (Side, Side) {
     let (leader, follower) = (Side::new().await, Side::new().await);

@@ -21,6 +21,7 @@ use super::{FULL_PAUSE, LaneTask};
 use crate::blocking::yield_after;
 use crate::internal_topics::is_internal;
 use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback};
+use crate::repair_turns::RepairTurn;
 use crate::write_gate::Appender;
 
 /// Each partition that already pauses on a stream adds this to the minimum pause of the next one, up to the limit below.
@@ -50,18 +51,19 @@ impl LaneTask {
         tx: &ToLeaderTx,
     ) -> Result<(), Closed> {
         match message.message {
-            Some(FromLeader::Pushes(batch)) => {
+            Some(FromLeader::Pushes(mut batch)) => {
+                self.defer_old(&mut batch.pushes);
                 self.wait_for_disk(&batch.pushes, tx).await?;
                 for push in &batch.pushes {
                     if let Some(next) = self.appended_by(push) {
                         later.prefetch(&next, &batch.pushes, |it| self.appended_by(it));
                     }
-                    self.on_push(push, tx).await?;
+                    self.on_push(push, None, tx).await?;
                 }
                 if self.lane == Lane::CatchUp {
                     yield_after(batch.encoded_len()).await;
                 }
-                Ok(())
+                self.write_old(tx).await
             }
             Some(FromLeader::Appends(answer)) => {
                 let Some(partition) = self.partition_of(FollowId(answer.follow_id)) else {
@@ -115,7 +117,7 @@ impl LaneTask {
     }
 
     /// The partition of a push with records.
-    fn appended_by(&self, push: &Push) -> Option<Arc<Partition>> {
+    pub(super) fn appended_by(&self, push: &Push) -> Option<Arc<Partition>> {
         if push.records.is_empty() {
             return None;
         }
@@ -123,7 +125,7 @@ impl LaneTask {
     }
 
     /// Waits until the stream's log directory takes these batches. The coordinators' records never wait.
-    async fn wait_for_disk(&self, pushes: &[Push], tx: &ToLeaderTx) -> Result<(), Closed> {
+    pub(super) async fn wait_for_disk(&self, pushes: &[Push], tx: &ToLeaderTx) -> Result<(), Closed> {
         let partition = pushes.iter().find_map(|push| self.appended_by(push));
         let Some(partition) = partition.filter(|it| !it.is_disk_ready() && !is_internal(it.topic().as_str())) else {
             return Ok(());
@@ -184,12 +186,17 @@ impl LaneTask {
         }
     }
 
-    async fn on_push(&mut self, push: &Push, tx: &ToLeaderTx) -> Result<(), Closed> {
+    pub(super) async fn on_push(
+        &mut self,
+        push: &Push,
+        turn: Option<&Arc<RepairTurn>>,
+        tx: &ToLeaderTx,
+    ) -> Result<(), Closed> {
         let follow_id = FollowId(push.follow_id);
         let Some(partition) = self.partition_of(follow_id) else {
             return Ok(());
         };
-        let written = match self.write(&partition, push).await {
+        let written = match self.write(&partition, push, turn).await {
             Ok(written) => written,
             Err(error) => return self.on_failure(partition.id(), "takes no records", &error, tx).await,
         };
@@ -207,9 +214,14 @@ impl LaneTask {
         Ok(())
     }
 
-    async fn write(&self, partition: &Arc<Partition>, push: &Push) -> Result<PushOutcome, PushError> {
+    async fn write(
+        &self,
+        partition: &Arc<Partition>,
+        push: &Push,
+        turn: Option<&Arc<RepairTurn>>,
+    ) -> Result<PushOutcome, PushError> {
         let follow_id = FollowId(push.follow_id);
-        let base_offset = match partition.on_push(follow_id, push) {
+        let base_offset = match partition.on_push_in(turn, follow_id, push) {
             Err(PushError::InsideBatch(base_offset)) => base_offset,
             written => return written,
         };
@@ -221,7 +233,7 @@ impl LaneTask {
             log_start_offset: push.base_offset.max(push.log_start_offset),
             ..push.clone()
         };
-        partition.on_push(follow_id, &whole)
+        partition.on_push_in(turn, follow_id, &whole)
     }
 
     /// Ends the partition's replication session after an error. `what` completes a sentence about the log.

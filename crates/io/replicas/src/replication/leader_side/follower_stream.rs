@@ -6,7 +6,8 @@
 //!
 //! REPL-6: producers wait only for the partitions in which the follower is in the ISR. They share a stream with hundreds
 //! of others while it refills a disk, and a turn for each can take longer than a producer waits. So the messages begin
-//! alternately with the two kinds, and each kind gets at least half of the stream.
+//! alternately with the two kinds, and each kind gets at least half of the stream. Each also has its own window, because old
+//! records may wait long for the follower's disk.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, ErrorCode, FollowId};
 
 use crate::manager::ReplicaManager;
-use crate::partition::{ColdRead, NextPush, PushStream};
+use crate::partition::{ColdRead, NextPush, PushKind, PushStream};
 
 use super::cold_reads::{ColdFollow, ColdReads};
 use super::follows::Follows;
@@ -38,7 +39,7 @@ const MESSAGE_BYTES: usize = 1 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct FollowerStream {
     ready: Mutex<ReadyQueue>,
-    /// The partitions that have left `ready` without their turn, because the follower isn't in their ISR (REPL-6).
+    /// The partitions that have left `ready` without their turn, because their next records are old (REPL-6).
     lagging: Mutex<ReadyQueue>,
     /// Whether the next message begins with those.
     is_lagging_first: AtomicBool,
@@ -48,8 +49,9 @@ pub(crate) struct FollowerStream {
     awaits_marks: AtomicBool,
     pub(super) replies: Mutex<VecDeque<ToFollower>>,
     pub(super) follows: Mutex<Follows>,
-    in_flight: AtomicUsize,
-    /// The limit for `in_flight` (REPL-1). It bounds the memory that a stalled follower ties up.
+    new_in_flight: AtomicUsize,
+    old_in_flight: AtomicUsize,
+    /// The limit for each of the two (REPL-1). It bounds the memory that a stalled follower ties up.
     window_bytes: usize,
     notify: Notify,
     /// The follower's broker.
@@ -131,8 +133,20 @@ impl FollowerStream {
         self.notify.notify_one();
     }
 
-    fn over_budget(&self) -> bool {
-        self.in_flight.load(Ordering::Acquire) >= self.window_bytes
+    fn in_flight(&self, kind: PushKind) -> &AtomicUsize {
+        match kind {
+            PushKind::New => &self.new_in_flight,
+            PushKind::Old => &self.old_in_flight,
+        }
+    }
+
+    /// The next partition of this kind's queue, unless its window is full.
+    fn pop(&self, kind: PushKind) -> Option<FollowId> {
+        let queue = match kind {
+            PushKind::New => &self.ready,
+            PushKind::Old => &self.lagging,
+        };
+        (self.in_flight(kind).load(Ordering::Acquire) < self.window_bytes).then(|| queue.lock().pop())?
     }
 
     /// Reads a partition's records from the disk while the stream keeps sending other partitions (COLD-1). The
@@ -165,19 +179,19 @@ impl FollowerStream {
         let mut bytes = 0;
         self.release_held();
         let is_lagging_first = self.is_lagging_first.load(Ordering::Relaxed);
-        let [first, second] = match is_lagging_first {
-            true => [&self.lagging, &self.ready],
-            false => [&self.ready, &self.lagging],
+        let kinds = match is_lagging_first {
+            true => [PushKind::Old, PushKind::New],
+            false => [PushKind::New, PushKind::Old],
         };
-        if [first, second].iter().any(|queue| !queue.lock().is_empty()) {
+        if [&self.ready, &self.lagging]
+            .iter()
+            .any(|queue| !queue.lock().is_empty())
+        {
             self.queue_marks();
         }
-        while bytes < MESSAGE_BYTES && !self.over_budget() {
-            let preferred = first.lock().pop();
-            let must_count = !is_lagging_first && preferred.is_some();
-            let Some(follow) = preferred.or_else(|| second.lock().pop()) else {
-                break;
-            };
+        while bytes < MESSAGE_BYTES
+            && let Some((queued_as, follow)) = kinds.into_iter().find_map(|kind| Some((kind, self.pop(kind)?)))
+        {
             let read = self.cold_reads.take(follow).map(|(sending, cold, waiting)| {
                 self.ready.lock().append(waiting);
                 (sending, cold)
@@ -189,10 +203,6 @@ impl FollowerStream {
                 // The throttle isn't checked again, because it allowed these records before the disk read.
                 Some((sending, cold)) => (sending, Some(cold)),
                 None if self.held.lock().follows.contains(follow) => continue,
-                None if must_count && !partition.counts(self.replica) => {
-                    self.lagging.lock().push(follow);
-                    continue;
-                }
                 None => {
                     let in_flight = || partition.in_flight(&**self, follow);
                     (replicas.sending(&partition, self.replica, in_flight), None)
@@ -202,12 +212,21 @@ impl FollowerStream {
                 self.hold(follow, wait);
                 continue;
             }
-            let push = match partition.next_push(&**self, follow, MESSAGE_BYTES - bytes, cold) {
-                NextPush::Push { push, has_more } => {
+            let takes_old = queued_as == PushKind::Old || cold.is_some();
+            let push = match partition.next_push(&**self, follow, MESSAGE_BYTES - bytes, takes_old, cold) {
+                NextPush::Push { push, kind, has_more } => {
                     if has_more {
                         self.ready.lock().push(follow);
                     }
+                    self.in_flight(kind).fetch_add(push.records.len(), Ordering::AcqRel);
                     push
+                }
+                NextPush::Old { is_under_min_isr } => {
+                    match is_under_min_isr {
+                        true => self.lagging.lock().push_first(follow),
+                        false => self.lagging.lock().push(follow),
+                    }
+                    continue;
                 }
                 NextPush::Cold(from, read) => {
                     let cold = ColdFollow {
@@ -226,10 +245,8 @@ impl FollowerStream {
                     continue;
                 }
             };
-            let length = push.records.len();
             replicas.sent(sending, &partition, self.replica, &push);
-            self.in_flight.fetch_add(length, Ordering::AcqRel);
-            bytes += length;
+            bytes += push.records.len();
             batch.pushes.push(push);
         }
         if bytes > 0 {
@@ -254,8 +271,8 @@ impl PushStream for FollowerStream {
         }
     }
 
-    fn freed(&self, bytes: usize) {
-        if bytes > 0 && self.in_flight.fetch_sub(bytes, Ordering::AcqRel) >= self.window_bytes {
+    fn freed(&self, kind: PushKind, bytes: usize) {
+        if self.in_flight(kind).fetch_sub(bytes, Ordering::AcqRel) >= self.window_bytes {
             self.notify.notify_one();
         }
     }

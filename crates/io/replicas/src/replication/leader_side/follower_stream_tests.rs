@@ -145,7 +145,7 @@ async fn the_writer_sets_no_timer_after_a_message_without_records() {
 }
 
 /// The topics of the next `count` messages, for a follower that is only in the ISR of the topics in upper case.
-async fn senders(topics: &[&'static str], count: usize) -> Vec<&'static str> {
+async fn senders(topics: &[&'static str], window_bytes: usize, count: usize) -> Vec<&'static str> {
     let lone = LoneReplicas::with_topics(topics).await;
     let server = ReplicationServer::new(Arc::clone(&lone.replicas), PeerIdentity::new(BrokerId(1), None));
     let peer = Peer {
@@ -153,7 +153,7 @@ async fn senders(topics: &[&'static str], count: usize) -> Vec<&'static str> {
         broker_epoch: BrokerEpoch(2),
         tail_lane: false,
     };
-    let stream = Arc::new(FollowerStream::new(peer.replica, 64 << 20));
+    let stream = Arc::new(FollowerStream::new(peer.replica, window_bytes));
     for (id, topic) in (0..).zip(topics) {
         if topic.starts_with(char::is_uppercase) {
             let partition = lone.replicas.partition_by_name(topic, PartitionIndex(0)).unwrap();
@@ -177,6 +177,15 @@ async fn senders(topics: &[&'static str], count: usize) -> Vec<&'static str> {
 
 #[tokio::test(start_paused = true)]
 async fn partitions_in_and_outside_the_isr_take_turns() {
-    assert_eq!(senders(&["a", "b", "c", "X", "Y"], 5).await, ["X", "a", "Y", "b", "c"]);
-    assert_eq!(senders(&["a", "X", "Y", "Z"], 4).await, ["X", "a", "Y", "Z"]);
+    assert_eq!(
+        senders(&["a", "b", "c", "X", "Y"], 64 << 20, 5).await,
+        ["X", "a", "Y", "b", "c"]
+    );
+    assert_eq!(senders(&["a", "X", "Y", "Z"], 64 << 20, 4).await, ["X", "a", "Y", "Z"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unacknowledged_old_records_leave_the_window_of_the_isr_free() {
+    let topics = ["a", "b", "c", "X", "Y", "Z"];
+    assert_eq!(senders(&topics, 2 << 20, 6).await, ["X", "a", "Y", "b"]);
 }

@@ -20,6 +20,13 @@ impl ReadyQueue {
         }
     }
 
+    /// Queues the partition ahead of all others.
+    pub(super) fn push_first(&mut self, follow: FollowId) {
+        self.remove(follow);
+        self.members.insert(follow);
+        self.order.push_front(follow);
+    }
+
     pub(super) fn remove(&mut self, follow: FollowId) -> bool {
         let is_there = self.members.remove(&follow);
         if is_there {
