@@ -3,6 +3,7 @@
 import random
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import nullcontext
 from pathlib import Path
 
 from alerts import TREND, Alerts
@@ -14,6 +15,7 @@ from rounds import verified
 from secured import RECOVERY_SECONDS, SecuredNodes
 from story import Story, clock
 from watch import Watch
+from write_waits import REFILL
 
 # A round has this many seconds without a fault, before and after it. A stall shows only in that time.
 CALM_BEFORE, CALM_AFTER = (20, 60), 70
@@ -113,7 +115,8 @@ class Course:
         story.say(name)
         with story.during(name, fault.disturbs, fault.alerts):
             fault.cause(nodes, story, victim)
-            nodes.wait_until_in_sync()
+            with story.during(REFILL, False, frozenset()) if fault.empties_disk else nullcontext():
+                nodes.wait_until_in_sync()
         story.say(f"recovered, {story.now() - began:.0f} s after the {name} began")
         if fault.cause is ROLLING_RESTART.cause:
             self._lasting_since = max(self._lasting_since, story.now())

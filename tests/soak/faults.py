@@ -10,7 +10,7 @@ from secured import SecuredNodes
 from story import Story
 
 OUTAGE_SECONDS = 20
-# A replica that catches up takes all the disk, CPU or link that it can get.
+# A replica that catches up takes all the CPU or link that it can get, and the disk time that clients leave.
 CATCH_UP = frozenset({"KlammResourceScarce", "KlammUnderReplicated"})
 DOWN = CATCH_UP | {"KlammNodeDown", "KlammBrokerFenced"}
 
@@ -24,6 +24,8 @@ class Fault(NamedTuple):
     restarts_victim: bool
     # Whether clients may have to wait, and nodes may log errors.
     disturbs: bool = True
+    # Whether the victim recovers by a refill.
+    empties_disk: bool = False
 
 
 def kill(nodes: SecuredNodes, _: Story, victim: Node) -> None:
@@ -90,6 +92,6 @@ RECURRING = [
     Fault("network partition of node {}", cut_off, DOWN, False),
     Fault("disk stall of node {}", stall_disk, DOWN | {"KlammLogDirectoryStalled"}, False),
     Fault("undelete", undelete, frozenset(), False, disturbs=False),
-    Fault("replaced disk of node {}", replace_disk, DOWN | {TREND}, True),
+    Fault("replaced disk of node {}", replace_disk, DOWN | {TREND}, True, empties_disk=True),
     ROLLING_RESTART,
 ]

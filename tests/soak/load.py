@@ -9,6 +9,7 @@ from typing import NamedTuple
 from lab import MB, Aborted, Lab
 from secured import SecuredNodes
 from story import Span, Story
+from write_waits import REFILL, WriteWaits
 
 SCHEMA = '{"type":"record","name":"Payment","fields":[{"name":"id","type":"long"}]}'
 # The longest time without progress, in seconds, while there is no fault. Groups may wait for the session or the lock of a member.
@@ -45,6 +46,8 @@ class Phase(NamedTuple):
 
 PHASES = [Phase("quiet", 30, 0.02), Phase("steady", 60, 1), Phase("peak", 30, 4), Phase("replay", 40, 1)]
 LIGHT = Phase("light", 0, 0.02)
+# It replaces the steady phase during a refill. The limit for waits applies only below half of the disks' rate.
+REDUCED = Phase("reduced", 60, 0.8)
 
 
 def create_topics(nodes: SecuredNodes) -> None:
@@ -65,6 +68,7 @@ class Load:
         self._done: set[str] = set()
         self._stalled: set[str] = set()
         self._replay: Span | None = None
+        self._write_waits = WriteWaits(story)
         self._ending = threading.Event()
         self.phase = LIGHT
         self.written_bytes = 0.0
@@ -113,6 +117,8 @@ class Load:
             story.measure("throughput", name, sample[name] / MB)
         for name in sample.keys() & {"median", "p99"}:
             story.measure("latency", name, sample[name])
+        disk_share = self.phase.rate * story.plan.steady_rate / story.plan.disk_rate()
+        self._write_waits.add(max(sample.get("longest", 0) / 1000, sample["write-wait"]), self.phase.name, disk_share)
         for name, limit in WAITS_MAX.items():
             story.measure("waits", name, sample[f"{name}-wait"])
             wait = sample[f"{name}-wait"]
@@ -136,7 +142,8 @@ class Load:
         chance = random.Random(self._story.plan.seed)
         while True:
             for phase in chance.sample(PHASES, len(PHASES)):
-                self._enter(phase)
+                is_refill = any(span.name == REFILL for span in self._story.open_spans())
+                self._enter(REDUCED if is_refill and phase.name == "steady" else phase)
                 with self._story.during(phase.name, False, SCARCITY) if phase.name == "peak" else nullcontext():
                     if self._ending.wait(phase.seconds):
                         return

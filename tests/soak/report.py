@@ -7,7 +7,8 @@ from typing import NamedTuple
 from lab import MB
 from plan import DISK_BYTES, MEMORY_BYTES
 from series import Series
-from story import Span, Story, clock
+from story import Period, Span, Story, clock
+from write_waits import REFILL
 
 WIDTH, HEIGHT, LEFT, TOP, BOTTOM = 1000, 150, 50, 8, 20
 # Okabe and Ito's colours, which colour-blind readers can tell apart.
@@ -91,6 +92,17 @@ def figure(story: Story, chart: Chart) -> str:
     return f'<h3>{chart.title}{legend}</h3><svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="{chart.title}">{"".join(drawn)}</svg>'
 
 
+def longest_waits(story: Story) -> str:
+    """A table with a row for each kind of fault, and a column for each phase of the load."""
+    waits = dict(story.longest_waits)
+    phases = sorted({period.phase for period in waits})
+    rows = [f"<tr><th>{''.join(f'<th>{phase}' for phase in phases)}"]
+    for event in sorted({period.event for period in waits}):
+        cells = (waits.get(Period(event, phase)) for phase in phases)
+        rows.append(f"<tr><td>{escape(event)}{''.join('<td>' if it is None else f'<td>{it:.1f} s' for it in cells)}")
+    return f"<table>{''.join(rows)}</table>"
+
+
 def page(story: Story) -> str:
     plan, verdict = story.plan, "failed" if story.failures else "passed"
     limits = f"{MEMORY_BYTES // MB} MB, {plan.cores:g} cores, and a disk of {DISK_BYTES >> 30} GB at {plan.disk_rate() / MB:g} MB/s"
@@ -99,7 +111,7 @@ def page(story: Story) -> str:
     faults = [
         f"<tr><td>{clock(it.begin)}<td>{escape(it.name)}<td>{'never' if math.isinf(it.end) else f'{it.end - it.begin:.0f} s'}"
         for it in story.spans
-        if it.name not in ("peak", "replay")
+        if it.name not in ("peak", "replay", REFILL)
     ]
     return f"""<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>Soak test: {verdict}</title>
@@ -108,8 +120,10 @@ def page(story: Story) -> str:
 <p>It ran for {clock(story.now())}. Each of the three nodes had {limits}.</p>
 <ul>{"".join(failures + results)}</ul>
 <h2>Over time</h2>
-<p>A red area is a fault, until all replicas are in sync again. A bar on the time axis is a peak, a replay or an undelete.</p>
+<p>A red area is a fault, until all replicas are in sync again. A bar on the time axis is a peak, a replay, a refill or an undelete.</p>
 {"".join(figure(story, chart) for chart in CHARTS)}
+<h2>Longest wait of a write, by fault and load</h2>
+{longest_waits(story)}
 <h2>Faults and tasks</h2>
 <table><tr><th>Time<th>What<th>Recovered after{"".join(faults)}</table>
 </html>

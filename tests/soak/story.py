@@ -40,6 +40,13 @@ class Curve(NamedTuple):
     name: str
 
 
+class Period(NamedTuple):
+    """What happened to the cluster, and the phase of the load."""
+
+    event: str
+    phase: str
+
+
 def clock(seconds: float) -> str:
     return str(timedelta(seconds=round(seconds)))
 
@@ -57,6 +64,7 @@ class Story:
         self.curves: defaultdict[Curve, Series] = defaultdict(Series)
         self.failures: list[Remark] = []
         self.results: list[str] = []
+        self.longest_waits: dict[Period, float] = {}
         self.ended_at = math.inf
         self._began = monotonic()
         self._lock = threading.Lock()
@@ -99,6 +107,10 @@ class Story:
         span = self.begin(name, is_fault, alerts)
         yield
         span.end = self.now()
+
+    def open_spans(self) -> list[Span]:
+        with self._lock:
+            return [span for span in self.spans if math.isinf(span.end)]
 
     def since_fault(self) -> float:
         """The seconds since the cluster has recovered from the last fault, or 0 during one."""

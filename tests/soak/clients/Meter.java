@@ -10,11 +10,14 @@ final class Meter {
     /** With more records in a sample, the latest ones count. */
     private final double[] latencies = new double[1 << 16];
     private int count;
+    private double longest;
     private double since = Clients.now();
 
     synchronized void onAcknowledged(int bytes, double sentAt) {
         written.add(bytes);
-        latencies[count++ % latencies.length] = (Clients.now() - sentAt) * 1_000;
+        double latency = (Clients.now() - sentAt) * 1_000;
+        latencies[count++ % latencies.length] = latency;
+        longest = Math.max(longest, latency);
     }
 
     /** The rates in bytes a second, and the latencies in milliseconds if there were any. */
@@ -29,6 +32,9 @@ final class Meter {
             return rates;
         }
         Arrays.sort(latencies, 0, kept);
-        return String.format(Locale.ROOT, "%s median=%.1f p99=%.1f", rates, latencies[kept / 2], latencies[kept * 99 / 100]);
+        String all = String.format(Locale.ROOT, "%s median=%.1f p99=%.1f longest=%.1f",
+            rates, latencies[kept / 2], latencies[kept * 99 / 100], longest);
+        longest = 0;
+        return all;
     }
 }
