@@ -38,9 +38,9 @@ const OPERATIONS_PER_STEP: usize = 64;
 const TOMBSTONES_PER_BATCH: usize = 4_000;
 /// Maximum copies for an undo in one batch. With the default limit for metadata, these stay below 1 MB.
 const COPIES_PER_BATCH: usize = 200;
-/// Requests wait for a load until it has taken this long (CO-4). Most loads take milliseconds, while librdkafka pauses
-/// for up to 0.5 s after COORDINATOR_LOAD_IN_PROGRESS.
-const SHORT_LOAD: Duration = Duration::from_millis(500);
+/// Requests wait for a load until it has taken this long (CO-4). After COORDINATOR_LOAD_IN_PROGRESS, librdkafka pauses
+/// for up to 0.5 s, and Sarama drops a commit without an error. No client's default timeout is as short as this.
+const SHORT_LOAD: Duration = Duration::from_secs(3);
 /// Pause before the shard retries loading, after its log couldn't be read.
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 /// A shard that can't be loaded logs this at most once in this time.

@@ -44,6 +44,7 @@ mod repair_turn;
 mod role;
 #[cfg(test)]
 mod role_tests;
+mod settling;
 mod shared_start;
 #[cfg(test)]
 mod slow_disk_tests;

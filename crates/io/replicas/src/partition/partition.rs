@@ -18,6 +18,7 @@ use partition::{
 };
 use storage::{CleaningBacklog, DirectoryHealth, Log};
 use tokio::sync::Notify;
+use tokio::time::Instant;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset, PartitionEpoch, TimestampMs, TopicIdPartition, TopicName};
 
 use super::ack_queue::AckQueue;
@@ -122,6 +123,8 @@ pub(super) struct State {
     pub(super) settings: Arc<PartitionSettings>,
     /// The partition epoch of the last partition metadata that this replica has applied.
     pub(super) partition_epoch: PartitionEpoch,
+    /// When it did so.
+    pub(super) registered_at: Instant,
     pub(super) waiters: OffsetWaiters<Waiter>,
     pub(super) readers: Vec<Weak<Notify>>,
     /// On the leader: consumers that were redirected to a follower (KIP-392).
@@ -263,6 +266,7 @@ impl Partition {
             health: Arc::clone(&health),
             settings: Arc::clone(&settings),
             partition_epoch: PartitionEpoch(-1),
+            registered_at: Instant::now(),
             waiters: OffsetWaiters::default(),
             readers: Vec::new(),
             redirects: Redirects::default(),

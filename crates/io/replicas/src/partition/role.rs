@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use partition::{FollowerState, IsrChange, LeaderState, LeadershipStart};
+use tokio::time::Instant;
 use types::{BrokerId, LeaderEpoch, Offset};
 
 use metadata::{LeaderRecovery, Mirroring, PartitionRegistration};
@@ -53,6 +54,7 @@ impl Partition {
                 return state.current_role(local, registration);
             }
             state.partition_epoch = registration.partition_epoch;
+            state.registered_at = Instant::now();
             state.mirroring = registration.mirroring;
             state.undelete_epoch = registration.undelete_epoch;
             let is_complete = registration.recovery != LeaderRecovery::Recovering && registration.relies_on(local);

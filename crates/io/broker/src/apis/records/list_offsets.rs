@@ -138,8 +138,18 @@ async fn find(
     }
     let epoch = known_epoch(asked.current_leader_epoch);
     let target = target(asked.timestamp, version)?;
-    let listed = broker.reader.list_offset(&partition, target, isolation, epoch, limit);
-    listed.await.map_err(|error| error.code())
+    let list = async || {
+        let listed = broker.reader.list_offset(&partition, target, isolation, epoch, limit);
+        listed.await.map_err(|error| error.code())
+    };
+    match list().await {
+        // A scrape of metrics, with its old version, doesn't wait.
+        Err(ErrorCode::OffsetNotAvailable) if version >= 4 => {
+            partition.await_latest_offset(limit.since, limit.timeout).await;
+            list().await
+        }
+        listed => listed,
+    }
 }
 
 fn add_horizon(broker: &BrokerContext, topic: &str, answer: &mut ListOffsetsPartitionResponse) {

@@ -28,4 +28,6 @@ pub(super) mod producer_ids;
 mod read_committed_tests;
 pub(super) mod schemas;
 #[cfg(test)]
+mod settling_tests;
+#[cfg(test)]
 mod stranded_tests;

@@ -1,8 +1,8 @@
 //! Produce (0): appends one batch per partition, and responds when the producer's `acks` setting is satisfied.
 //!
 //! PRODUCE-1: appends keep the order of a connection's requests. Usually every append of a request happens before the
-//! handler's first await. The exceptions are a batch that waits for the disk, a thread or the schema registry, and a
-//! transaction's first batch, which waits for its coordinator. The connection reads no further request meanwhile (CONN-7).
+//! handler's first await. The exceptions are a batch that waits for the disk, a thread, the schema registry or the min ISR,
+//! and a transaction's first batch, which waits for its coordinator. The connection reads no further request meanwhile (CONN-7).
 //! PRODUCE-2: a request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
 //! PRODUCE-3: every record is checked before its batch is appended (VALID). Only short checks run on the async worker.
 //! PRODUCE-4: a large batch that fills more than half of its request's frame is appended without a copy. It keeps the
@@ -88,6 +88,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         logs: RequestLogs::new(&broker, &topic_data),
         budget: Budget::new(REQUEST_DECOMPRESSED_BYTES_MAX),
         has_unchecked: false,
+        hold_until: arrived + (deadline - arrived) / 2,
         gate: SchemaGate {
             broker: &broker,
             client: &request.client,
@@ -213,6 +214,8 @@ struct BatchAppender<'a> {
     budget: Budget,
     /// Whether a batch waits for its check. All later ones wait, too, because a request may repeat a partition.
     has_unchecked: bool,
+    /// A batch waits no longer for the min ISR, so that the rest of the timeout is left for its replication.
+    hold_until: Instant,
     gate: SchemaGate<'a>,
 }
 
@@ -320,7 +323,7 @@ impl BatchAppender<'_> {
             check
         } else {
             match check.advance(&mut self.budget) {
-                Progress::Done(Ok(checked)) if !self.gate.is_open(&target, &checked) => {
+                Progress::Done(Ok(checked)) if !self.gate.is_open(&target, &checked) || self.awaits_isr(&target) => {
                     self.has_unchecked = true;
                     return Ok(Taken::Held(Box::new((target, checked))));
                 }
@@ -374,8 +377,16 @@ impl BatchAppender<'_> {
         {
             return counted(&target.partition, outcome);
         }
+        if self.awaits_isr(&target) {
+            target.partition.await_min_isr(self.hold_until).await;
+        }
         target.partition.leader_disk_ready(0).await;
         self.append_checked(target, checked)
+    }
+
+    /// Whether the batch would be refused now, and probably accepted in moments.
+    fn awaits_isr(&self, target: &Target) -> bool {
+        self.acks == Some(Acks::All) && target.partition.expects_min_isr()
     }
 
     fn append_checked(&mut self, target: Target, checked: Result<Checked, BatchError>) -> Result<Taken, Failure> {

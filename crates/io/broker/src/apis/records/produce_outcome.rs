@@ -37,7 +37,7 @@ pub(super) enum Taken {
     Appended(Appended),
     /// It waits for a thread that checks it.
     Unchecked(Box<(Target, BatchCheck)>),
-    /// It waits for the schema registry, or for a thread that reads it by its schemas.
+    /// It waits for the min ISR, for the schema registry, or for a thread that reads it by its schemas.
     Held(Box<(Target, Checked)>),
     /// It waits for the transaction coordinator.
     Waiting(Box<FirstBatch>),

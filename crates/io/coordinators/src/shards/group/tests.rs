@@ -260,7 +260,7 @@ async fn a_long_load_refuses_requests_and_never_applies_them() {
             ask(&shard, commit(offset)).await,
             Err(ErrorCode::CoordinatorLoadInProgress)
         );
-        assert_eq!(began.elapsed(), Duration::from_millis(500));
+        assert_eq!(began.elapsed(), Duration::from_secs(3));
     }
     shard.log.commit_all();
     shard.active().await;
