@@ -243,9 +243,11 @@ impl Writer {
 
     fn decide(&mut self, image: &metadata::MetadataImage, requests: &[ControlRequest]) -> BatchDecision {
         let disks = self.loads.borrow().disks();
+        let replica_limits = self.loads.borrow().replica_limits();
         let mut context = ControlContext {
             now: self.config.clock.now(),
             disks: &disks,
+            replica_limits: &replica_limits,
             defaults: &self.config.defaults,
             random: &mut || self.random.next_u64(),
             config_rules: self.config.config_rules.as_ref(),

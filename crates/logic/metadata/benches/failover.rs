@@ -73,6 +73,7 @@ fn fence_one_broker(bencher: Bencher<'_, '_>, partitions: u32) {
         let mut context = ControlContext {
             now: TimestampMs(0),
             disks: &std::collections::BTreeMap::new(),
+            replica_limits: &std::collections::BTreeMap::new(),
             defaults: &ControlDefaults::default(),
             random: &mut || 4,
             config_rules: &AnyConfig,

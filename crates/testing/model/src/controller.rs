@@ -105,6 +105,7 @@ pub(crate) fn decide(view: &View, request: Request, min_isr: usize) -> Result<De
     let mut context = ControlContext {
         now: TimestampMs(0),
         disks: &std::collections::BTreeMap::new(),
+        replica_limits: &std::collections::BTreeMap::new(),
         defaults: &defaults,
         random: &mut random,
         config_rules: &AnyConfig,

@@ -96,6 +96,7 @@ pub async fn decide(publisher: &MetadataPublisher, defaults: &ControlDefaults, c
         &mut ControlContext {
             now: TimestampMs(0),
             disks: &std::collections::BTreeMap::new(),
+            replica_limits: &std::collections::BTreeMap::new(),
             defaults,
             random: &mut || image.offset().0.unsigned_abs(),
             config_rules: &AnyConfig,

@@ -56,6 +56,12 @@ impl Default for BrokerSlot {
 }
 
 impl BrokerSlot {
+    /// Lowers its limit to the replicas that fit into its memory, if it has reported that number.
+    pub(crate) fn within_memory(mut self, replicas_max: Option<&usize>) -> Self {
+        self.replicas_max = replicas_max.map_or(self.replicas_max, |most| self.replicas_max.min(*most));
+        self
+    }
+
     /// Counts a copy where the broker will put it: on the volume with the most room.
     pub(crate) fn take_room(&mut self, bytes: u64) {
         if let Some(room) = self.volume_rooms.iter_mut().max() {
@@ -172,7 +178,9 @@ pub enum StuckCause {
     #[display("no broker that could take it has enough free space, beside 5 % of its disk: add a broker or a disk")]
     NoRoom,
     /// The other brokers have their most replicas.
-    #[display("the brokers that could take it are at their limit: add a broker, or raise klamm.broker.replicas.max")]
+    #[display(
+        "the brokers that could take it are at their limit: add a broker, or raise their memory limit or klamm.broker.replicas.max"
+    )]
     ReplicaLimit,
     /// Only a broker that is down or in maintenance could take it without the loss of a rack.
     #[display("only broker {_0} would keep the partition's racks: start or resume it, or drain it, too")]

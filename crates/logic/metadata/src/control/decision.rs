@@ -113,6 +113,8 @@ pub struct ControlContext<'a> {
     pub defaults: &'a ControlDefaults,
     /// The disks that brokers have reported to this controller.
     pub disks: &'a BTreeMap<BrokerId, Disk>,
+    /// The most replicas that fit into the memory of each broker that has reported to this controller.
+    pub replica_limits: &'a BTreeMap<BrokerId, usize>,
     /// Random numbers, for ids and placement.
     pub random: &'a mut dyn FnMut() -> u64,
     /// Validates configuration changes.

@@ -28,6 +28,7 @@ pub fn report_load(
 struct Load {
     disk: Option<Disk>,
     volume_rooms: Vec<u64>,
+    replicas_max: Option<usize>,
     sizes: BTreeMap<TopicIdPartition, u64>,
     /// The mean size of the replicas that the report doesn't name.
     other_bytes: u64,
@@ -63,13 +64,17 @@ impl Loads {
         let new = Arc::new(Load {
             disk: (total > 0).then_some(Disk { total, free }),
             volume_rooms: report.volume_rooms.clone(),
+            replicas_max: report.replicas_max.and_then(|count| usize::try_from(count).ok()),
             other_bytes: other_bytes.checked_div(others).unwrap_or(0),
             sizes,
         });
         self.brokers.retain(|id, _| image.broker(*id).is_some());
         let old = self.brokers.insert(BrokerId(report.broker_id), Arc::clone(&new));
         let is_news = old.is_none_or(|old| {
-            old.sizes != new.sizes || old.other_bytes != new.other_bytes || old.free_percent() != new.free_percent()
+            old.sizes != new.sizes
+                || old.other_bytes != new.other_bytes
+                || old.free_percent() != new.free_percent()
+                || old.replicas_max != new.replicas_max
         });
         self.version += u64::from(is_news);
         is_news
@@ -87,6 +92,15 @@ impl Loads {
         self.brokers
             .iter()
             .filter_map(|(id, load)| Some((*id, load.disk?)))
+            .collect()
+    }
+
+    /// The most replicas that fit into the memory of the brokers that have reported it.
+    #[must_use]
+    pub fn replica_limits(&self) -> BTreeMap<BrokerId, usize> {
+        self.brokers
+            .iter()
+            .filter_map(|(id, load)| Some((*id, load.replicas_max?)))
             .collect()
     }
 

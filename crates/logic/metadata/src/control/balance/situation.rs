@@ -109,8 +109,11 @@ impl Situation<'_> {
     /// The brokers as the planner sees them.
     pub(super) fn broker_slots(&self) -> BTreeMap<BrokerId, BrokerSlot> {
         let (image, disks) = (self.image, self.loads.disks());
+        let limits = self.loads.replica_limits();
         let slot = |id| {
-            let mut slot = image.broker_slot(id, &self.defaults.balance);
+            let mut slot = image
+                .broker_slot(id, &self.defaults.balance)
+                .within_memory(limits.get(&id));
             slot.accepts_replicas &= image.is_reachable(id);
             slot.disk = disks.get(&id).copied();
             slot.volume_rooms = self.loads.volume_rooms(id);

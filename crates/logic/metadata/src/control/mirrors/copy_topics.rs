@@ -210,7 +210,7 @@ fn partitions(
     budget.check_partitions(epochs.len())?;
     let spread = image.topic_by_id(id).map(|topic| topic.spread()).unwrap_or_default();
     let assignments = place(image, spread, epochs.len(), factor, &budget, context)?;
-    budget.take(image, &assignments, context.defaults)?;
+    budget.take(image, &assignments, context)?;
     let present = image.topic_by_id(id).and_then(|topic| topic.partitions.front());
     let grows = present.map_or(copied.is_default_factor, |partition| partition.grows == Some(true));
     let mut records = partition_records(image, id, first, assignments, grows)?;

@@ -146,7 +146,7 @@ fn reassign(
     }
     let added = difference(&replicas, &partition.replicas);
     check_accepted(image, &added)?;
-    budget.take_replicas(image, &[added], context.defaults)?;
+    budget.take_replicas(image, &[added], context)?;
     let pin = pin_reassigned(image, id, item.replicas.as_ref().map(|target| target.ids.len()));
     let change = builder.replicas(replicas, adding, removing).assigned().build();
     Ok(pin.into_iter().chain(change).collect())

@@ -23,6 +23,7 @@ fn decide(cluster: &Cluster, image: &MetadataImage, request: Request) -> BatchDe
     let mut context = ControlContext {
         now: TimestampMs(0),
         disks: &std::collections::BTreeMap::new(),
+        replica_limits: &std::collections::BTreeMap::new(),
         defaults: &cluster.defaults,
         random: &mut random,
         config_rules: &AnyConfig,

@@ -22,6 +22,7 @@ pub(crate) struct Cluster {
     pub(crate) image: MetadataImage,
     pub(crate) defaults: ControlDefaults,
     pub(crate) disks: BTreeMap<BrokerId, Disk>,
+    pub(crate) replica_limits: BTreeMap<BrokerId, usize>,
     pub(crate) records: Vec<MetadataRecord>,
     pub(crate) reports: Vec<ChangeReport>,
     pub(crate) changes: Vec<AuditedChange>,
@@ -48,6 +49,7 @@ impl Cluster {
             image: MetadataImage::new(),
             defaults,
             disks: BTreeMap::new(),
+            replica_limits: BTreeMap::new(),
             records: Vec::new(),
             reports: Vec::new(),
             changes: Vec::new(),
@@ -90,6 +92,7 @@ impl Cluster {
         let mut context = ControlContext {
             now: self.now,
             disks: &self.disks,
+            replica_limits: &self.replica_limits,
             defaults: &self.defaults,
             random: &mut random,
             config_rules: &*self.config_rules,

@@ -121,6 +121,16 @@ fn a_nearly_full_disk_is_avoided_unless_all_are_alike() {
 }
 
 #[test]
+fn a_broker_gets_no_more_replicas_than_its_memory_holds() {
+    let mut cluster = Cluster::with_brokers(2, 1);
+    cluster.replica_limits = [(BrokerId(1), 1), (BrokerId(2), 5)].into();
+    placed(&mut cluster, "t", 6, 1).unwrap();
+    assert_eq!(counts(&cluster), [(1, 1), (5, 5)]);
+    let refused = cluster.create(item("u", 1, 2)).error_message;
+    assert!(refused.contains("raise the broker's memory limit"), "{refused}");
+}
+
+#[test]
 fn each_broker_has_its_own_limit_of_replicas() {
     let mut cluster = Cluster::with_brokers(3, 1);
     for (broker, limit) in [("", "4"), ("1", "1")] {

@@ -101,6 +101,7 @@ fn the_acls_of_a_request_change_in_one_entry_or_not_at_all() {
         let mut context = ControlContext {
             now: TimestampMs(0),
             disks: &std::collections::BTreeMap::new(),
+            replica_limits: &std::collections::BTreeMap::new(),
             defaults: &defaults,
             random: &mut || 0,
             config_rules: &AnyConfig,

@@ -388,6 +388,7 @@ fn decide_metered(cluster: &Cluster, requests: &[ControlRequest], mutations: &mu
     let mut context = ControlContext {
         now: TimestampMs(0),
         disks: &BTreeMap::new(),
+        replica_limits: &BTreeMap::new(),
         defaults: &cluster.defaults,
         random: &mut random,
         config_rules: &AnyConfig,

@@ -168,7 +168,7 @@ fn grow(
     if !item.assignments.is_empty() {
         records.extend(pin_created(image, topic.id, present..item.count));
     }
-    budget.take(image, &assignments, context.defaults)?;
+    budget.take(image, &assignments, context)?;
     context.charge(image, added)?;
     Ok(records)
 }

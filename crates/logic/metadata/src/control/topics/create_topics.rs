@@ -190,7 +190,7 @@ fn create(
         configs.remove(MIN_INSYNC_REPLICAS);
     }
     let partitions = i32::try_from(assignments.len()).unwrap_or(i32::MAX);
-    earlier.budget.take(image, &assignments, context.defaults)?;
+    earlier.budget.take(image, &assignments, context)?;
     context.charge(image, assignments.len())?;
 
     let topic_id = context.new_topic_id(image);

@@ -161,7 +161,7 @@ pub(in crate::control) fn grow_topics(
             replicas.push(best);
             adding.push(best);
         }
-        budget.take_replicas(image, &[adding.clone()], context.defaults).ok()?;
+        budget.take_replicas(image, &[adding.clone()], context).ok()?;
         let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
         builder.replicas(replicas, adding, Vec::new()).build()
     };

@@ -95,6 +95,8 @@ fn slot(image: &MetadataImage, id: BrokerId, context: &ControlContext<'_>) -> Br
     let reported = context.disks.get(&id).copied();
     BrokerSlot {
         disk: image.is_broker_full(id).then_some(FULL_DISK).or(reported),
-        ..image.broker_slot(id, &context.defaults.balance)
+        ..image
+            .broker_slot(id, &context.defaults.balance)
+            .within_memory(context.replica_limits.get(&id))
     }
 }

@@ -3,13 +3,16 @@
 use thiserror::Error;
 use types::BrokerId;
 
+use crate::balance::settings::REPLICAS_MAX;
 use crate::balance::{Count, Spread};
-use crate::control::ControlDefaults;
+use crate::control::ControlContext;
 use crate::image::MetadataImage;
 
 /// The maximum number of partitions that one request can create, as in Kafka. A larger request would block the
 /// controller.
 pub(crate) const MAX_PARTITIONS_PER_REQUEST: usize = 10_000;
+
+const MEMORY_LIMIT: &str = "the broker's memory limit (its cgroup's, or klamm.memory.limit.bytes)";
 
 /// A request exceeds a limit on partitions or replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -20,7 +23,7 @@ pub enum BudgetError {
     /// The new replicas would exceed a broker's limit.
     #[error(
         "broker {broker} has {present} replicas and can have {limit}, so it can't take {wanted} more. Add brokers, \
-         delete topics or raise klamm.broker.replicas.max"
+         delete topics or raise {setting}"
     )]
     Broker {
         /// The broker.
@@ -31,6 +34,8 @@ pub enum BudgetError {
         present: usize,
         /// The most replicas that it may have.
         limit: usize,
+        /// What sets that limit.
+        setting: &'static str,
     },
 }
 
@@ -58,10 +63,10 @@ impl Budget {
         &mut self,
         image: &MetadataImage,
         assignments: &[Vec<BrokerId>],
-        defaults: &ControlDefaults,
+        context: &ControlContext<'_>,
     ) -> Result<(), BudgetError> {
         self.check_partitions(assignments.len())?;
-        self.take_replicas(image, assignments, defaults)?;
+        self.take_replicas(image, assignments, context)?;
         self.partitions += assignments.len();
         Ok(())
     }
@@ -71,19 +76,24 @@ impl Budget {
         &mut self,
         image: &MetadataImage,
         added: &[Vec<BrokerId>],
-        defaults: &ControlDefaults,
+        context: &ControlContext<'_>,
     ) -> Result<(), BudgetError> {
         let spread = Spread::of(added);
         let each = image.brokers().map(|broker| (broker.id, spread.on(broker.id).replicas));
         for (broker, wanted) in each.filter(|(_, wanted)| *wanted > 0) {
             let present = self.count_on(image, broker).replicas;
-            let limit = image.replicas_max(broker, &defaults.balance);
+            let configured = image.replicas_max(broker, &context.defaults.balance);
+            let (limit, setting) = match context.replica_limits.get(&broker) {
+                Some(&fitting) if fitting < configured => (fitting, MEMORY_LIMIT),
+                _ => (configured, REPLICAS_MAX),
+            };
             if present + wanted > limit {
                 return Err(BudgetError::Broker {
                     broker,
                     wanted,
                     present,
                     limit,
+                    setting,
                 });
             }
         }
