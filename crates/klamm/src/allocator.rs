@@ -17,6 +17,8 @@ use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
+use crate::memory_watch::MemoryWatch;
+
 /// The heaps together keep one in this many bytes of the memory limit free, instead of returning it to the kernel.
 #[cfg(target_env = "gnu")]
 const KEPT_SHARE: u64 = 32;
@@ -43,6 +45,8 @@ const HEAPS_MAX: usize = 8;
 const BYTES_PER_HEAP: u64 = 512 << 20;
 /// The period over which the node's load is measured.
 const PERIOD: Duration = Duration::from_secs(5);
+/// How often the memory limit is read in a period.
+const MEASUREMENTS: u32 = 5;
 /// A node is idle if it has used less CPU time in a period: 5 % of a core. Returning memory locks each heap for up to a
 /// few milliseconds, so a busy node does it only if it holds much memory.
 const IDLE_BELOW: Duration = Duration::from_millis(250);
@@ -83,16 +87,19 @@ pub(crate) fn set_up(limit_bytes: u64) {
 #[cfg(not(target_env = "gnu"))]
 pub(crate) fn set_up(_limit_bytes: u64) {}
 
-/// Starts the thread that returns free memory to the kernel. Call it before the node starts.
-pub(crate) fn return_memory_when_idle(limit_bytes: u64) -> io::Result<()> {
+/// Starts the thread that reads the memory limit, and returns free memory to the kernel. Call it before the node starts.
+pub(crate) fn watch_memory(mut memory: MemoryWatch) -> io::Result<()> {
     // The parser of the command line has freed its pages. Buffers that stay mostly unused would take and keep them.
     return_free_memory();
     let cpu_time = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
     let watch = move || {
-        let mut schedule = Schedule::new(limit_bytes);
+        let mut schedule = Schedule::new(memory.measure());
         loop {
             let before = cpu_time();
-            std::thread::park_timeout(PERIOD);
+            for _ in 0..MEASUREMENTS {
+                std::thread::park_timeout(PERIOD / MEASUREMENTS);
+                schedule.limit_bytes = memory.measure();
+            }
             let held_bytes = platform::process_figure("status", "RssAnon").unwrap_or(0) << 10;
             if schedule.is_due(cpu_time().saturating_sub(before), held_bytes) {
                 return_free_memory();

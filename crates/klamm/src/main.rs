@@ -25,6 +25,7 @@ mod load_watch;
 mod logging;
 #[cfg(test)]
 mod manual;
+mod memory_watch;
 mod metrics;
 mod node;
 mod node_console;

@@ -16,6 +16,7 @@ use crate::bucket_command::open_bucket;
 use crate::error_text::{directory_error, port_error};
 use crate::http::{self, NodeHealth};
 use crate::listening::bind;
+use crate::memory_watch::MemoryWatch;
 use crate::open_files::FileShares;
 use crate::sockets::Sockets;
 use crate::strimzi::AgentPorts;
@@ -23,7 +24,11 @@ use crate::{load_watch, node_console, node_registry};
 
 /// Starts the node's roles (broker, controller or both). The HTTP endpoints start first, so that `/readyz` can report
 /// the reason if a role has to wait for other nodes.
-pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) -> anyhow::Result<Node<Sockets>> {
+pub(crate) async fn start(
+    mut config: ServerConfig,
+    memory: MemoryWatch,
+    agent: Option<&AgentPorts>,
+) -> anyhow::Result<Node<Sockets>> {
     let registry = node_registry::bind_ports(&mut config).await?;
     let config = Arc::new(config);
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
@@ -65,6 +70,7 @@ pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) 
         health: Arc::clone(&health),
         security,
         shares,
+        memory,
         console,
         registry: registry.into(),
         runtime: tokio::runtime::Handle::current(),

@@ -146,15 +146,8 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     }
     let agent = arguments.strimzi.then_some(&arguments.agent);
     config.memory.detected_bytes = platform::memory_limit();
-    let limit_bytes = config.memory.limit_bytes();
-    if let Some(available_bytes) = config.memory.detected_bytes.filter(|bytes| *bytes < limit_bytes) {
-        tracing::warn!(
-            limit_bytes,
-            available_bytes,
-            "klamm.memory.limit.bytes exceeds the available memory"
-        );
-    }
-    crate::allocator::set_up(limit_bytes);
+    let memory = crate::memory_watch::MemoryWatch::new(config.memory);
+    crate::allocator::set_up(config.memory.limit_bytes());
     raise_file_limit();
     if let (Some(dev), Some(properties)) = (arguments.ephemeral_of, &arguments.properties) {
         crate::dev::join_ephemeral(dev, &config, properties)?;
@@ -168,11 +161,11 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     if config.suspend_idle_threads {
         data_threads::watch(runtime.handle())?;
     }
-    crate::allocator::return_memory_when_idle(limit_bytes)?;
+    crate::allocator::watch_memory(memory.clone())?;
     let outcome = runtime.block_on(async {
         let mut stop = StopSignals::new()?;
         let node = tokio::select! {
-            node = report_start(node::start(config, agent)) => node.map_err(|error| located(error, &settings.gathered))?,
+            node = report_start(node::start(config, memory, agent)) => node.map_err(|error| located(error, &settings.gathered))?,
             () = stop.received() => return Ok(()),
         };
         tokio::select! {

@@ -19,6 +19,7 @@ use crate::controller_admins::ControllerAdmins;
 use crate::controller_listener::ControllerListener;
 use crate::http::NodeHealth;
 use crate::listening::bind;
+use crate::memory_watch::MemoryWatch;
 use crate::node_registry;
 use crate::open_files::FileShares;
 
@@ -30,6 +31,7 @@ pub(crate) struct Sockets {
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) shares: FileShares,
+    pub(crate) memory: MemoryWatch,
     pub(crate) console: Option<Console>,
     /// The schema registry's ports, until the broker takes them.
     pub(crate) registry: Mutex<Vec<TcpListener>>,
@@ -87,6 +89,10 @@ impl Ports for Sockets {
         let names = bound.iter().map(|(name, _)| name.as_str());
         let limits = connection_limits(&self.config.defaults, names);
         let admins = ControllerAdmins::start(self, controller, limits.clone());
+        let memory = admins.clients.memory_limit();
+        self.memory.forward(&self.runtime, move |now| {
+            memory.on_measured(now.limit_bytes, now.page_cache_bytes)
+        });
         let connections = ConnectionLimits::new(limits);
         let budget = SocketBudget::new(self.shares.nodes, self.shares.nodes);
         let server = GrpcServer::start(services);
@@ -119,6 +125,12 @@ impl Ports for Sockets {
         let registry = std::mem::take(&mut *self.registry.lock());
         let for_registry = registry.first().map_or(0, |_| self.shares.registry());
         let budget = SocketBudget::new(self.shares.clients - for_registry, self.shares.nodes);
+        let (memory, places) = (broker.shared.budgets.limit.clone(), Arc::clone(&budget));
+        places.set_memory_limit(memory.whole().connections_max());
+        self.memory.forward(&self.runtime, move |now| {
+            memory.on_measured(now.limit_bytes, now.page_cache_bytes);
+            places.set_memory_limit(memory.whole().connections_max());
+        });
         let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal, &budget);
         if !self.config.roles.controller {
             self.watch_stores(broker.images());

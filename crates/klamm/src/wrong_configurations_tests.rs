@@ -202,7 +202,8 @@ impl Case<'_> {
             Err(error) => Some(error),
             Ok(config) if starts => {
                 let checked = self.runtime.block_on(node::check(&config));
-                let start = async { timeout(Duration::from_secs(20), node::start(config, None)).await };
+                let memory = crate::memory_watch::MemoryWatch::new(config.memory);
+                let start = async { timeout(Duration::from_secs(20), node::start(config, memory, None)).await };
                 let refused = self.runtime.block_on(start).unwrap().err().unwrap();
                 let expected = (!UNCHECKED.contains(&title)).then(|| explain(&refused));
                 assert_eq!(checked.err().map(|error| explain(&error)), expected, "{title}");

@@ -48,7 +48,7 @@ class Cgroup:
         (self._cpu / ("cpu.weight" if IS_V2 else "cpu.shares")).write_text(str(round(weight)))
 
     def enter(self) -> list[object]:
-        """The prefix of a command that runs in the cgroup from its start, which is when a node reads its memory limit."""
+        """The prefix of a command that runs in the cgroup from its start."""
         script = 'echo $$ >"$1/cgroup.procs" && echo $$ >"$2/cgroup.procs" && shift 2 && exec "$@"'
         return ["sh", "-c", script, "sh", self._cpu, self._memory]
 

@@ -199,6 +199,12 @@ impl Broker {
             new_uuid: Arc::clone(new_uuid),
             faults,
         });
+        let follower = Arc::downgrade(&context);
+        context.shared.budgets.limit.follow(move |shares| {
+            if let Some(context) = follower.upgrade() {
+                context.apis.resize(shares);
+            }
+        });
         let broker = Self {
             context,
             replication,

@@ -37,6 +37,7 @@ struct Reported {
     /// Each active controller writes a history mark of its own.
     mark: u64,
     replicas: usize,
+    replicas_max: usize,
     bytes: u64,
     cordoned: Vec<usize>,
 }
@@ -68,6 +69,7 @@ fn is_due(broker: &BrokerContext, last: Option<&Reported>) -> bool {
         || last.mark != image.position().mark
         || last.cordoned != broker.replicas.cordoned_directories(&image)
         || last.replicas != image.replicas_on(local)
+        || last.replicas_max != broker.shared.budgets.limit.whole().replicas_max()
         || image
             .running_moves()
             .any(|(_, moved)| moved.to.contains(&local) || moved.from.contains(&local))
@@ -93,6 +95,7 @@ async fn report(broker: &BrokerContext) -> Option<Reported> {
         at: Instant::now(),
         mark,
         replicas: count,
+        replicas_max: broker.shared.budgets.limit.whole().replicas_max(),
         bytes: summary.bytes,
         cordoned: cordoned.clone(),
     };
@@ -102,6 +105,7 @@ async fn report(broker: &BrokerContext) -> Option<Reported> {
         disk_total_bytes: disks().map(|disk| disk.total).fold(0, u64::saturating_add),
         disk_free_bytes: disks().map(|disk| disk.free).fold(0, u64::saturating_add),
         volume_rooms: open.map(|volume| volume.disk.room()).collect(),
+        replicas_max: Some(reported.replicas_max as u64),
         ..summary
     };
     let answer = broker

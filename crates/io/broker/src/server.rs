@@ -32,6 +32,7 @@ impl BrokerServer {
     ) -> Self {
         let (shutdown, stopping) = watch::channel(false);
         let server = KafkaServer::start(&context);
+        tokio::spawn(Arc::clone(&server).size_buffers(stopping.clone()));
         let several = listeners.len() > 1;
         let listeners = listeners
             .into_iter()

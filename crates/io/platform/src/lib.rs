@@ -15,6 +15,8 @@ mod memory_limit;
 mod page_cache;
 mod parent;
 pub mod portable;
+#[cfg(target_os = "linux")]
+mod receive_buffer;
 #[cfg(test)]
 #[cfg(target_os = "linux")]
 mod tests;
@@ -30,5 +32,7 @@ pub use loopback::bind_loopback;
 pub use parent::end_with_parent;
 #[cfg(not(target_os = "linux"))]
 pub use portable::*;
+#[cfg(target_os = "linux")]
+pub use receive_buffer::ReceiveBuffer;
 #[cfg(target_os = "linux")]
 pub use volume_id::volume_id;

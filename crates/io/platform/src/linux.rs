@@ -1,5 +1,6 @@
 //! The side for Linux.
 
+use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
 use std::net::TcpStream;
@@ -12,6 +13,8 @@ use std::path::Path;
 
 use rustix::fs::{Advice, AtFlags, FallocateFlags, StatxFlags};
 use rustix::io::{DupFlags, Errno};
+
+pub use crate::portable::{MemoryNow, SocketQueues};
 
 /// Fails on other systems, with a message that begins with the feature's name.
 pub fn require_linux(_feature: &str) -> io::Result<()> {
@@ -40,24 +43,51 @@ pub fn mount_id(path: &Path) -> Option<String> {
 
 /// The memory that this process may use: the limit of its cgroup, or else the machine's memory.
 pub fn memory_limit() -> Option<u64> {
-    crate::memory_limit::lowest(&|path| Some(String::from_utf8_lossy(&fs::read(path).ok()?).into_owned()))
+    crate::memory_limit::measure(&|path| read_text(path).ok()).map(|now| now.limit_bytes)
+}
+
+/// Like [`memory_limit`], for repeated calls. `None` if a read fails for the moment, which could hide a limit.
+pub fn memory_now() -> Option<MemoryNow> {
+    let has_failed = Cell::new(false);
+    let note = |error: &io::Error| {
+        if matches!(
+            Errno::from_io_error(error),
+            Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM)
+        ) {
+            has_failed.set(true);
+        }
+    };
+    crate::memory_limit::measure(&|path| read_text(path).inspect_err(note).ok()).filter(|_| !has_failed.get())
+}
+
+fn read_text(path: &Path) -> io::Result<String> {
+    Ok(String::from_utf8_lossy(&fs::read(path)?).into_owned())
 }
 
 /// Limits the bytes that wait in a TCP socket. Bytes on their way don't count, so a distant peer isn't slowed.
-#[expect(unsafe_code, reason = "rustix lacks this socket option")]
 pub fn limit_unsent(socket: BorrowedFd<'_>, bytes: usize) {
-    let bytes = libc::c_int::try_from(bytes).unwrap_or(libc::c_int::MAX);
-    let (value, length) = ((&raw const bytes).cast(), size_of_val(&bytes) as libc::socklen_t);
+    set_option(socket, libc::IPPROTO_TCP, libc::TCP_NOTSENT_LOWAT, bytes);
+}
+
+/// The bytes that the kernel holds for a socket, with its own overhead.
+#[expect(unsafe_code, reason = "rustix lacks this socket option")]
+pub fn socket_queues(socket: BorrowedFd<'_>) -> SocketQueues {
+    const SO_MEMINFO: libc::c_int = 55;
+    let mut figures = [0_u32; 6];
+    let (value, mut length) = (figures.as_mut_ptr().cast(), size_of_val(&figures) as libc::socklen_t);
+    // SAFETY: the descriptor is open, and the kernel writes at most `length` bytes to `value`.
+    unsafe { libc::getsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, SO_MEMINFO, value, &raw mut length) };
+    let [received, .., written] = figures.map(|bytes| bytes as usize);
+    SocketQueues { received, written }
+}
+
+/// Returns whether the kernel has accepted the option.
+#[expect(unsafe_code, reason = "rustix lacks some socket options")]
+pub(crate) fn set_option(socket: BorrowedFd<'_>, level: libc::c_int, name: libc::c_int, value: usize) -> bool {
+    let value = libc::c_int::try_from(value).unwrap_or(libc::c_int::MAX);
+    let (value, length) = ((&raw const value).cast(), size_of_val(&value) as libc::socklen_t);
     // SAFETY: the descriptor is open, and `value` points to `length` bytes that outlive the call.
-    unsafe {
-        libc::setsockopt(
-            socket.as_raw_fd(),
-            libc::IPPROTO_TCP,
-            libc::TCP_NOTSENT_LOWAT,
-            value,
-            length,
-        )
-    };
+    unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, value, length) == 0 }
 }
 
 /// Reads up to `length` bytes from the page cache. Fails with `WouldBlock` if the read might wait for the disk.

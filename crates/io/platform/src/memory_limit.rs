@@ -2,26 +2,46 @@
 
 use std::path::{Path, PathBuf};
 
-/// The lowest of the machine's memory and the limits of this process's cgroup and its ancestors. `read` reads a file.
-pub(crate) fn lowest(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
+use crate::portable::MemoryNow;
+
+/// The limit is the lowest of the machine's memory and the limits of this process's cgroup and its ancestors. The page cache
+/// is measured as the kernel does for its dirty threshold: for the machine, and for a cgroup of version 2. `read` reads a file.
+pub(crate) fn measure(read: &dyn Fn(&Path) -> Option<String>) -> Option<MemoryNow> {
     let text = |path: &Path| read(path).unwrap_or_default();
-    let machine = figure(&text("/proc/meminfo".as_ref()), "MemTotal:").map(|kib| kib.saturating_mul(1024));
-    let mut limits = Vec::from_iter(machine);
+    let machine = text("/proc/meminfo".as_ref());
+    let of_machine = |key| figure(&machine, key).map(|kib| kib.saturating_mul(1024));
+    let mut limits = Vec::from_iter(of_machine("MemTotal:"));
+    let free_or_cached: Option<u64> = ["MemFree:", "Active(file):", "Inactive(file):"]
+        .into_iter()
+        .map(of_machine)
+        .sum();
+    let mut page_cache_bytes = free_or_cached.unwrap_or(u64::MAX);
     let cgroups = text("/proc/self/cgroup".as_ref());
     for mount in text("/proc/self/mountinfo".as_ref()).lines().filter_map(Mount::parse) {
         let Some(own) = mount.own_directory(&cgroups) else {
             continue;
         };
+        let stat = text(&own.join("memory.stat"));
+        let cached = figure(&stat, "active_file ").unwrap_or(0) + figure(&stat, "inactive_file ").unwrap_or(0);
         for directory in own.ancestors().take_while(|it| it.starts_with(&mount.point)) {
             // Above `memory.high`, the kernel all but stops the process.
-            for file in ["memory.max", "memory.high", "memory.limit_in_bytes"] {
-                limits.extend(figure(&text(&directory.join(file)), ""));
+            let number = |file: &str| figure(&text(&directory.join(file)), "");
+            let files = ["memory.max", "memory.high", "memory.limit_in_bytes"];
+            let Some(limit) = files.into_iter().filter_map(number).min() else {
+                continue;
+            };
+            limits.push(limit);
+            if let Some(used) = number("memory.current") {
+                page_cache_bytes = page_cache_bytes.min(cached + limit.saturating_sub(used));
             }
         }
         // Version 1 also tells the limit of the ancestors that a container can't see.
-        limits.extend(figure(&text(&own.join("memory.stat")), "hierarchical_memory_limit "));
+        limits.extend(figure(&stat, "hierarchical_memory_limit "));
     }
-    limits.into_iter().min()
+    Some(MemoryNow {
+        limit_bytes: limits.into_iter().min()?,
+        page_cache_bytes,
+    })
 }
 
 /// The number after `key`, which begins a line.
@@ -75,8 +95,15 @@ mod tests {
     const V2: &str = "46 36 0:42 / /cg rw - cgroup2 cgroup2 rw";
 
     fn limit(mounts: &str, cgroups: &str, files: &[(&str, &str)]) -> u64 {
+        measured(mounts, cgroups, files).limit_bytes
+    }
+
+    fn measured(mounts: &str, cgroups: &str, files: &[(&str, &str)]) -> MemoryNow {
         let common = [
-            ("/proc/meminfo", "MemTotal:   8 kB\n"),
+            (
+                "/proc/meminfo",
+                "MemTotal:   8 kB\nMemFree: 1 kB\nActive(file): 2 kB\nInactive(file): 3 kB\n",
+            ),
             ("/proc/self/mountinfo", mounts),
             ("/proc/self/cgroup", cgroups),
         ];
@@ -84,7 +111,21 @@ mod tests {
             let found = common.iter().chain(files).find(|(name, _)| Path::new(name) == path);
             found.map(|(_, text)| (*text).to_owned())
         };
-        lowest(&read).unwrap()
+        measure(&read).unwrap()
+    }
+
+    #[test]
+    fn the_page_cache_has_what_the_heap_and_the_sockets_leave() {
+        let tree = [
+            ("/cg/a/memory.max", "500"),
+            ("/cg/a/memory.current", "450"),
+            (
+                "/cg/a/memory.stat",
+                "anon 200\nsock 100\ninactive_file 120\nactive_file 30\n",
+            ),
+        ];
+        assert_eq!(measured(V2, "0::/a", &tree).page_cache_bytes, 200);
+        assert_eq!(measured(V2, "0::/b", &tree).page_cache_bytes, 6 << 10);
     }
 
     #[test]

@@ -48,6 +48,43 @@ pub fn memory_limit() -> Option<u64> {
     printed.trim().parse().ok()
 }
 
+/// What a process may use at one moment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MemoryNow {
+    /// The limit of its cgroup, or else the machine's memory.
+    pub limit_bytes: u64,
+    /// The memory that its page cache has or may take. Linux limits the unwritten pages to a part of this.
+    pub page_cache_bytes: u64,
+}
+
+/// `None`, because the machine's memory doesn't change.
+pub fn memory_now() -> Option<MemoryNow> {
+    None
+}
+
+/// The bytes that the kernel holds for a socket.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct SocketQueues {
+    /// Received, and not read yet.
+    pub received: usize,
+    /// Written, and not acknowledged yet.
+    pub written: usize,
+}
+
+/// Nothing, because the kernel doesn't charge the process for its sockets.
+pub fn socket_queues(_socket: BorrowedFd<'_>) -> SocketQueues {
+    SocketQueues::default()
+}
+
+/// The receive buffer of a TCP socket.
+#[derive(Debug, Default)]
+pub struct ReceiveBuffer {}
+
+impl ReceiveBuffer {
+    /// Leaves the buffer to the kernel, which doesn't charge the process for it.
+    pub fn resize(&mut self, _socket: BorrowedFd<'_>, _bytes: usize) {}
+}
+
 /// Leaves the socket's buffer to the kernel, which doesn't charge the process for it.
 pub fn limit_unsent(_socket: BorrowedFd<'_>, _bytes: usize) {}
 

@@ -140,8 +140,8 @@ impl BrokerShared {
     pub fn new(config: &ServerConfig, clock: Arc<dyn Clock>) -> (Arc<Self>, Queues) {
         let (proposals, proposals_rx) = mpsc::channel(PROPOSALS_DEPTH);
         let (deletions, deletions_rx) = mpsc::channel(DELETIONS_DEPTH);
-        let directories = WriteGate::all(config).into_iter().map(|gate| DirectoryQueues {
-            gate,
+        let directories = config.log_dirs.iter().map(|_| DirectoryQueues {
+            gate: WriteGate::default(),
             syncs: SyncQueue::default(),
             checkpoint_due: Notify::new(),
         });
@@ -168,7 +168,7 @@ impl BrokerShared {
             lease: SessionLease::default(),
             witnesses: Witnesses::default(),
             confirmation: MetadataConfirmation::default(),
-            tails: TailBudget::new(config.memory.bytes_for(MemoryShare::Tails)),
+            tails: TailBudget::default(),
             writing: AtomicUsize::new(0),
             limit_warning: logging::Reminder::default(),
             any_full: AtomicBool::new(false),
@@ -180,7 +180,15 @@ impl BrokerShared {
             damage: DamageReports::default(),
             events: EventReports::default(),
         });
-        shared.client_memory().set_node_limit(config.memory.limit_bytes());
+        if config.bucket.is_some() {
+            shared.budgets.limit.make_room_for_bucket();
+        }
+        let (tails, client_memory) = (shared.tails.clone(), Arc::clone(shared.client_memory()));
+        shared.budgets.limit.follow(move |shares| {
+            tails.resize(shares.bytes_for(MemoryShare::Tails));
+            client_memory.set_node_limit(shares.limit_bytes());
+        });
+        shared.resize_gates();
         let queues = Queues {
             proposals: proposals_rx,
             disk: DiskQueues {
@@ -188,6 +196,15 @@ impl BrokerShared {
             },
         };
         (shared, queues)
+    }
+
+    /// Divides the bytes that may be unwritten now among the log directories.
+    pub(crate) fn resize_gates(&self) {
+        let bytes = self.budgets.limit.unsynced_bytes();
+        self.metrics.unwritten_limit_bytes.set(bytes.cast_signed());
+        for directory in &self.directories {
+            directory.gate.resize(bytes / self.directories.len() as u64);
+        }
     }
 
     /// The memory for the state of clients.

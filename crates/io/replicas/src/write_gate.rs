@@ -6,11 +6,10 @@
 //!   backfill, and a large batch still reaches the front.
 //! - GATE-3: only a few threads at a time write to a directory, or wait for a log's writer lock.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use config::ServerConfig;
 use parking_lot::Mutex;
 use quota::FairQueue;
 use storage::DirectoryHealth;
@@ -20,9 +19,6 @@ use tokio::time::sleep;
 use crate::blocking::{BlockingPool, CORES};
 use crate::partition::RunningPrefetches;
 
-/// The backlogs of all directories may fill one part in this many of the node's memory. By default, Linux begins to block
-/// writers at 15 %.
-const MEMORY_PARTS: u64 = 8;
 /// The interval at which waiting appends are admitted.
 const ADMISSION_INTERVAL: Duration = Duration::from_millis(5);
 /// The limit of GATE-3.
@@ -40,7 +36,7 @@ pub(crate) enum Appender {
 /// Admits the appends to one log directory.
 #[derive(Debug, Default)]
 pub(crate) struct WriteGate {
-    pub(crate) limit_bytes: u64,
+    limit_bytes: AtomicU64,
     queue: Mutex<FairQueue<Waiting>>,
     /// Whether appends wait in `queue`.
     has_queue: AtomicBool,
@@ -61,14 +57,13 @@ struct Waiting {
 }
 
 impl WriteGate {
-    /// The gates of all log directories.
-    pub(crate) fn all(config: &ServerConfig) -> Vec<Self> {
-        let limit_bytes = config.memory.limit_bytes() / MEMORY_PARTS / config.log_dirs.len().max(1) as u64;
-        let gate = |_| Self {
-            limit_bytes,
-            ..Self::default()
-        };
-        config.log_dirs.iter().map(gate).collect()
+    /// Sets the limit of the directory's backlog.
+    pub(crate) fn resize(&self, limit_bytes: u64) {
+        self.limit_bytes.store(limit_bytes, Ordering::Relaxed);
+    }
+
+    fn limit_bytes(&self) -> u64 {
+        self.limit_bytes.load(Ordering::Relaxed)
     }
 
     /// Whether an append to any log of the directory may begin at once.
@@ -77,12 +72,12 @@ impl WriteGate {
     }
 
     pub(crate) fn has_room(&self, health: &DirectoryHealth) -> bool {
-        !self.has_queue.load(Ordering::Relaxed) && health.backlog().bytes() < self.limit_bytes
+        !self.has_queue.load(Ordering::Relaxed) && health.backlog().bytes() < self.limit_bytes()
     }
 
     /// Whether the backlog is so large that it doesn't wait for the periodic sync.
     pub(crate) fn is_backlog_high(&self, health: &DirectoryHealth) -> bool {
-        health.backlog().bytes() >= self.limit_bytes / 2 && !health.is_offline()
+        health.backlog().bytes() >= self.limit_bytes() / 2 && !health.is_offline()
     }
 
     /// Starts to write the backlog, if it is high.
@@ -134,7 +129,7 @@ impl WriteGate {
         // In an offline directory, the append gets its error.
         let room_bytes = || match health.is_offline() {
             true => u64::MAX,
-            false => self.limit_bytes.saturating_sub(health.backlog().bytes()),
+            false => self.limit_bytes().saturating_sub(health.backlog().bytes()),
         };
         let admit = async {
             loop {

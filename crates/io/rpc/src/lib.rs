@@ -23,6 +23,7 @@ mod link;
 mod network;
 mod old_level;
 mod peer;
+mod permits;
 mod releases;
 mod services;
 mod socket_budget;
@@ -42,6 +43,7 @@ pub use link::{Link, LinkReceiver};
 pub use network::{DialOutcome, Network, NetworkError};
 pub use old_level::LevelWait;
 pub use peer::{Certificates, PeerIdentity, PeerRefusal};
+pub use permits::Permits;
 pub use releases::controller_releases;
 pub use services::{
     CallRefused, ControllerService, PointService, ProbeService, RaftService, ReplicationService, SchemaService,

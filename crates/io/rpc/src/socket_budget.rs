@@ -1,4 +1,4 @@
-//! Keeps a node's incoming connections within its limit of open files.
+//! Keeps a node's incoming connections within its limits of open files and of memory.
 //!
 //! Clients and other nodes share a port, and a new connection doesn't show which it is. So some *spare* places are left
 //! when the regular ones are taken. A connection in a spare place must speak at once, and its listener closes it unless
@@ -10,8 +10,10 @@ use std::time::Duration;
 
 use logging::Reminder;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{sleep, timeout};
+
+use crate::Permits;
 
 /// The pause after a failed accept. The usual cause is the limit of open files, so an immediate retry would also fail.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -25,9 +27,10 @@ const WARNING_PAUSE_SECONDS: u64 = 60;
 /// The places for the connections of some listeners.
 #[derive(Debug)]
 pub struct SocketBudget {
-    size: usize,
-    regular: Arc<Semaphore>,
-    spare: Arc<Semaphore>,
+    /// The regular places that the open files allow.
+    files: usize,
+    regular: Permits,
+    spare: Permits,
     warned_of_limit: Reminder<WARNING_PAUSE_SECONDS>,
     warned_of_error: Reminder<WARNING_PAUSE_SECONDS>,
 }
@@ -43,14 +46,18 @@ impl SocketBudget {
     /// Creates a budget with `regular` places for any connection, and `spare` more for other nodes.
     #[must_use]
     pub fn new(regular: usize, spare: usize) -> Arc<Self> {
-        let places = |count: usize| Arc::new(Semaphore::new(count.min(Semaphore::MAX_PERMITS)));
         Arc::new(Self {
-            size: regular,
-            regular: places(regular),
-            spare: places(spare),
+            files: regular,
+            regular: Permits::new(regular),
+            spare: Permits::new(spare),
             warned_of_limit: Reminder::default(),
             warned_of_error: Reminder::default(),
         })
+    }
+
+    /// Sets how many regular places the node's memory allows. Open connections stay open.
+    pub fn set_memory_limit(&self, connections: usize) {
+        self.regular.resize(connections.min(self.files));
     }
 
     /// Waits for a free place and a new connection. A failed accept is retried after a pause. Dropping the future loses
@@ -96,12 +103,20 @@ impl SocketBudget {
             return SocketPlace { _permit, is_spare };
         }
         if self.warned_of_limit.is_due() {
+            let connection_count = self.regular.total();
+            let (resource, hint) = match connection_count < self.files {
+                true => (
+                    "memory",
+                    "raise the node's memory limit (its cgroup's, or klamm.memory.limit.bytes)",
+                ),
+                false => ("open files", "raise the limit of open files (ulimit -n)"),
+            };
             tracing::warn!(
                 listener,
-                connection_count = self.size,
+                connection_count,
                 effect = "new connections of clients are closed",
-                hint = "raise the limit of open files (ulimit -n)",
-                "connections have used up their share of the open files"
+                hint,
+                "connections have used up their share of the {resource}"
             );
         }
         place
@@ -154,5 +169,16 @@ mod tests {
         assert!(speaking.is_spare() && speaking.admits(&stream).await);
         drop(regular);
         assert!(!budget.accept(&socket, "A").await.2.is_spare());
+    }
+
+    #[tokio::test]
+    async fn the_memory_limit_leaves_the_spare_places_and_may_rise() {
+        let budget = SocketBudget::new(2, 1);
+        budget.set_memory_limit(1);
+        let places = [budget.place().await, budget.place().await];
+        assert_eq!(places.each_ref().map(SocketPlace::is_spare), [false, true]);
+        budget.set_memory_limit(100);
+        let last = budget.place().await;
+        assert!(!last.is_spare() && budget.place().now_or_never().is_none());
     }
 }

@@ -10,7 +10,6 @@ use logging::RepeatedWarnings;
 use metadata::proto::{Finding, FindingKind};
 use parking_lot::Mutex;
 use replicas::{ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager};
-use tokio::sync::Semaphore;
 use types::{NewUuid, TopicIdPartition};
 
 use super::{Points, local_retention, manifests, read, recover, restore, retention, upload};
@@ -36,7 +35,7 @@ pub struct Tier {
     /// For each partition, the objects that were found damaged since its last check.
     pub(super) damaged: Mutex<BTreeMap<TopicIdPartition, BTreeSet<String>>>,
     /// The places for uploads of large pieces.
-    pub(super) large_uploads: Semaphore,
+    pub(super) large_uploads: rpc::Permits,
     pub(super) skips: restore::Skips,
     pub(super) warnings: RepeatedWarnings,
     /// For each partition, the last manifest that this broker has found lost together with its spare.
@@ -56,12 +55,7 @@ impl Tier {
         new_uuid: &Arc<dyn NewUuid>,
         points: Points,
     ) -> Arc<Self> {
-        let upload_bytes = publisher
-            .replicas()
-            .shared()
-            .budgets
-            .limit
-            .bytes_for(MemoryShare::Uploads);
+        let limit = &publisher.replicas().shared().budgets.limit;
         let tier = Arc::new(Self {
             bucket,
             config,
@@ -73,7 +67,7 @@ impl Tier {
             manifests: manifests::Manifests::default(),
             suspects: Mutex::default(),
             damaged: Mutex::default(),
-            large_uploads: Semaphore::new((upload_bytes / UPLOAD_BYTES).max(1)),
+            large_uploads: limit.permits(|shares| (shares.bytes_for(MemoryShare::Uploads) / UPLOAD_BYTES).max(1)),
             skips: restore::Skips::default(),
             warnings: RepeatedWarnings::default(),
             lost_manifests: Mutex::default(),

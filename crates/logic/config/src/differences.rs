@@ -80,7 +80,7 @@ pub const DEFAULTS: &[DifferentDefault] = &[
         key: "socket.receive.buffer.bytes",
         kafka: "102400",
         klamm: "-1",
-        reason: "the kernel adapts the buffer to each connection; a fixed size slows down connections with a high latency",
+        reason: "the buffer follows each connection's traffic within the memory limit; a fixed size slows down connections with a high latency",
     },
     DifferentDefault {
         key: "socket.send.buffer.bytes",

@@ -47,4 +47,10 @@ impl ApiState {
             next_connection: AtomicU64::new(0),
         }
     }
+
+    /// Follows a change of the memory's shares.
+    pub(crate) fn resize(&self, memory: &MemoryConfig) {
+        self.fetch_sessions.resize(memory.bytes_for(MemoryShare::FetchSessions));
+        self.check_threads.resize(memory);
+    }
 }

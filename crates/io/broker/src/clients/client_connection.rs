@@ -44,7 +44,7 @@ pub struct ClientConnection {
     /// connection reads no further request meanwhile, so appends stay in order (CONN-7). OffsetCommit locks it, too.
     pub(crate) pending_append: tokio::sync::Mutex<()>,
     /// The connection's stream, unless it is simulated.
-    pub(crate) stream: Weak<Mutex<tls::Stream>>,
+    pub(crate) stream: Weak<Mutex<crate::network::BufferedStream>>,
     /// The CPU time of the connection's last measured step of work on records, or 0 (CONN-10).
     pub(crate) step_nanos: AtomicU64,
     /// The partition that the connection's task is appending to right now.

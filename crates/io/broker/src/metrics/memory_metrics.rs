@@ -49,9 +49,9 @@ impl MemoryMetrics {
     /// Runs until the async runtime shuts down.
     pub(crate) async fn watch(mut self, shared: Arc<BrokerShared>) {
         let budgets = &shared.budgets;
-        self.limit.set(budgets.limit.limit_bytes().cast_signed());
         let pools = [&budgets.responses, &budgets.produce_requests, &budgets.other_requests];
         loop {
+            self.limit.set(budgets.limit.whole().limit_bytes().cast_signed());
             for ((name, metrics), pool) in NAMES.iter().zip(&mut self.pools).zip(pools) {
                 let finding = metrics.sample(pool).then(|| Finding {
                     path: "memory".to_owned(),

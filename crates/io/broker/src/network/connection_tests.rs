@@ -485,7 +485,8 @@ async fn a_client_that_leaves_abandons_its_batches_unless_it_wants_no_acknowledg
     let (tcp, address) = listener.accept().await.unwrap();
     peer.write_all(b"further requests").await.unwrap();
     tcp.readable().await.unwrap();
-    let stream = Arc::new(Mutex::new(tls::Stream::plain(tcp)));
+    let lone = crate::apis::fixture::LoneBroker::with_topics(&["a"]).await;
+    let stream = crate::network::socket_buffers::SocketBuffers::new(lone.context()).add(tls::Stream::plain(tcp));
     let mut client = ClientConnection::new("PLAINTEXT", address, 0);
     client.stream = Arc::downgrade(&stream);
     let is_dropped = |acks: i16| {

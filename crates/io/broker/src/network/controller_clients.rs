@@ -12,7 +12,7 @@ use config::ServerConfig;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use login::{AcceptedWith, Authenticated, NodeSecurity};
-use replicas::{BlockingPool, BrokerShared, ControllerClient};
+use replicas::{BlockingPool, BrokerShared, ControllerClient, MemoryLimit};
 use rpc::{PeerAddress, PeerIdentity};
 use tokio::sync::watch;
 use types::{Clock, MetadataOffset};
@@ -88,6 +88,12 @@ impl ControllerClients {
             settings,
             next_id: AtomicU64::new(0),
         })
+    }
+
+    /// The limit of the memory for requests and responses.
+    #[must_use]
+    pub fn memory_limit(&self) -> MemoryLimit {
+        self.settings.memory.limit.clone()
     }
 
     /// Passes the member's current metadata to the handlers. Call it after each change, because responses wait for it.

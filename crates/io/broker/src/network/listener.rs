@@ -12,7 +12,6 @@
 //! LISTEN-2: the first client already meets the dynamic keystores, truststores and limits for its address.
 
 use std::net::SocketAddr;
-use std::os::fd::AsFd as _;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -24,7 +23,6 @@ use metadata::MetadataImage;
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use rpc::{ConnectionLimits, ConnectionSlot, GrpcServer, Limits, SocketBudget, SocketPlace};
-use socket2::SockRef;
 use tls::Stream;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -38,6 +36,7 @@ use super::dispatcher::{BrokerDispatcher, Dispatcher};
 use super::hung_appends::HungAppends;
 use super::in_flight::DeepBytes;
 use super::shared_stream::{SharedStream, is_closed};
+use super::socket_buffers::SocketBuffers;
 use super::turns::Turns;
 use crate::apis::dispatch;
 use crate::clients::ClientConnection;
@@ -78,6 +77,7 @@ pub(crate) struct KafkaServer {
     /// True once clients are served (LISTEN-1).
     serving: watch::Receiver<bool>,
     hung_appends: Arc<HungAppends>,
+    buffers: SocketBuffers,
 }
 
 impl KafkaServer {
@@ -101,6 +101,7 @@ impl KafkaServer {
             metrics: Arc::clone(&broker.metrics),
             serving,
             hung_appends: HungAppends::start(&broker.replicas),
+            buffers: SocketBuffers::new(broker),
         })
     }
 
@@ -119,6 +120,14 @@ impl KafkaServer {
             }
         });
         Self::new(broker, serving)
+    }
+
+    /// Adapts the clients' socket buffers until `shutdown` turns true.
+    pub(crate) async fn size_buffers(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
+        tokio::select! {
+            () = self.buffers.run(&self.broker.shared) => {}
+            () = stopped(&mut shutdown) => {}
+        }
     }
 
     /// Whether clients are served (LISTEN-1).
@@ -241,12 +250,6 @@ impl KafkaServer {
         if place.is_spare() {
             return None;
         }
-        // Only clients' sockets get the configured buffer sizes, because a fixed size slows replication down.
-        set_buffers(peer.stream.tcp(), &self.broker.config.network);
-        // A cgroup is charged for its sockets, and the kernel lets each grow to megabytes.
-        let unsent_bytes = self.broker.config.memory.unsent_bytes();
-        platform::limit_unsent(peer.stream.tcp().as_fd(), unsent_bytes);
-        peer.stream.limit_write_buffer(unsent_bytes);
         let is_admitted = match secured {
             Some(_) => peer.may_be_client(),
             None => self.admit(peer.stream.tcp(), &accepted, shutdown.clone()).await,
@@ -256,7 +259,7 @@ impl KafkaServer {
         }
         client.may_use_tokens = peer.may_use_tokens();
         client.principal = peer.principal;
-        let source = SharedStream(Arc::new(Mutex::new(peer.stream)));
+        let source = SharedStream(self.buffers.add(peer.stream));
         client.stream = Arc::downgrade(&source.0);
         let sink = self.hung_appends.watch(&client, source.clone());
         self.converse(source, sink, client, peer.session, shutdown).await;
@@ -407,17 +410,6 @@ async fn has_gone(stream: &TcpStream) {
         if is_closed(stream) {
             return;
         }
-    }
-}
-
-/// Sets the configured buffer sizes of a client's socket. The kernel may cap the sizes.
-fn set_buffers(stream: &TcpStream, network: &NetworkConfig) {
-    let socket = SockRef::from(stream);
-    if let Some(bytes) = network.socket_send_buffer_bytes {
-        let _ = socket.set_send_buffer_size(bytes as usize);
-    }
-    if let Some(bytes) = network.socket_receive_buffer_bytes {
-        let _ = socket.set_recv_buffer_size(bytes as usize);
     }
 }
 

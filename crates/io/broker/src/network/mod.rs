@@ -2,6 +2,7 @@
 //!
 //! Start reading at `listener`, which accepts connections. `connection` then serves each client.
 
+mod buffer_share;
 mod client_streams;
 mod connection;
 mod connection_limits;
@@ -14,9 +15,11 @@ mod incoming;
 mod listener;
 mod outgoing;
 mod shared_stream;
+mod socket_buffers;
 mod turns;
 
 pub use client_streams::ClientStreams;
 pub use connection_limits::connection_limits;
 pub use controller_clients::ControllerClients;
 pub(crate) use listener::{KafkaServer, ListenerSocket};
+pub(crate) use socket_buffers::BufferedStream;

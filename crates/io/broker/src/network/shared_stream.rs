@@ -3,16 +3,17 @@
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use futures::FutureExt as _;
 use parking_lot::Mutex;
-use tls::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
+use super::socket_buffers::BufferedStream;
+
 #[derive(Debug, Clone)]
-pub(super) struct SharedStream(pub(super) Arc<Mutex<Stream>>);
+pub(super) struct SharedStream(pub(super) Arc<Mutex<BufferedStream>>);
 
 /// Whether the peer has closed the connection. A read would show that only after all of its requests.
 pub(super) fn is_closed(stream: &TcpStream) -> bool {
@@ -25,13 +26,19 @@ pub(super) fn is_closed(stream: &TcpStream) -> bool {
 
 impl AsyncRead for SharedStream {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.0.lock()).poll_read(context, buffer)
+        let (mut it, before) = (self.0.lock(), buffer.filled().len());
+        ready!(Pin::new(&mut it.stream).poll_read(context, buffer))?;
+        it.on_read(buffer.filled().len() - before);
+        Poll::Ready(Ok(()))
     }
 }
 
 impl AsyncWrite for SharedStream {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut *self.0.lock()).poll_write(context, bytes)
+        let mut it = self.0.lock();
+        let written = ready!(Pin::new(&mut it.stream).poll_write(context, bytes))?;
+        it.on_written(written);
+        Poll::Ready(Ok(written))
     }
 
     fn poll_write_vectored(
@@ -39,18 +46,21 @@ impl AsyncWrite for SharedStream {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut *self.0.lock()).poll_write_vectored(context, slices)
+        let mut it = self.0.lock();
+        let written = ready!(Pin::new(&mut it.stream).poll_write_vectored(context, slices))?;
+        it.on_written(written);
+        Poll::Ready(Ok(written))
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.0.lock().is_write_vectored()
+        self.0.lock().stream.is_write_vectored()
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.0.lock()).poll_flush(context)
+        Pin::new(&mut self.0.lock().stream).poll_flush(context)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.0.lock()).poll_shutdown(context)
+        Pin::new(&mut self.0.lock().stream).poll_shutdown(context)
     }
 }

@@ -18,16 +18,16 @@ use types::Offset;
 const KEPT_BYTES: usize = 2 << 20;
 
 /// What all share-partitions of a broker have read ahead.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct BrokerBytes {
     pub(super) used: AtomicUsize,
-    pub(super) max: usize,
+    pub(super) max: AtomicUsize,
 }
 
 impl BrokerBytes {
     /// Whether each share-partition must drop its batches after a fetch.
     pub(super) fn is_exceeded(&self) -> bool {
-        self.used.load(Ordering::Relaxed) > self.max
+        self.used.load(Ordering::Relaxed) > self.max.load(Ordering::Relaxed)
     }
 }
 

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use partition::IsolationLevel;
 use replicas::{KafkaError, ListOffsetsTarget, LogReader, Partition, ReplicaManager, SearchLimit};
 use share::ShareRules;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicIdPartition};
 
@@ -33,7 +33,7 @@ pub(super) struct Services {
     pub(super) read_ahead_bytes: Arc<BrokerBytes>,
     pub(super) failed_writes: AtomicU64,
     /// Limits the threads that unpack records, and so the memory of their decoders.
-    pub(super) unpackers: Semaphore,
+    pub(super) unpackers: rpc::Permits,
     /// The leader epoch in which a share-partition of each partition has last ended on this broker.
     pub(super) last_served: Mutex<BTreeMap<TopicIdPartition, LeaderEpoch>>,
     /// Whether the broker is about to stop. Each ordered share-partition holds a receiver until its task returns.

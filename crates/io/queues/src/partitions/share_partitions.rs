@@ -16,7 +16,7 @@ use parking_lot::{Mutex, RwLock};
 use partition::ReadRole;
 use replicas::{ImageListener, LogReader, Partition, ReplicaManager, StateKind};
 use share::{AckBatch, SharePartition, Totals, WindowDescription};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 
@@ -89,6 +89,12 @@ impl SharePartitions {
         state: &Arc<ShareStateClient>,
         metrics: &LetterMetrics,
     ) -> Arc<Self> {
+        let (limit, read_ahead_bytes) = (&replicas.shared().budgets.limit, Arc::<BrokerBytes>::default());
+        let followed = Arc::clone(&read_ahead_bytes);
+        limit.follow(move |shares| {
+            let bytes = shares.bytes_for(config::MemoryShare::Queues);
+            followed.max.store(bytes, Ordering::Relaxed);
+        });
         let services = Services {
             replicas: Arc::clone(replicas),
             reader: Arc::clone(reader),
@@ -96,12 +102,9 @@ impl SharePartitions {
             state: Arc::clone(state),
             dead_letters: DeadLetters::new(config, replicas, reader, &state.controllers, &state.calls, metrics),
             began: Instant::now(),
-            read_ahead_bytes: Arc::new(BrokerBytes {
-                used: 0.into(),
-                max: config.memory.bytes_for(config::MemoryShare::Queues),
-            }),
+            read_ahead_bytes,
             failed_writes: 0.into(),
-            unpackers: Semaphore::new(UNPACKERS.min(config.memory.decoders())),
+            unpackers: limit.permits(|shares| UNPACKERS.min(shares.decoders())),
             last_served: Mutex::default(),
             stopping: watch::Sender::new(false),
             warnings: RepeatedWarnings::default(),

@@ -221,7 +221,7 @@ impl ReplicaManager {
 
     /// Runs one pass. Returns whether it was partial.
     async fn clean_log(&self, directory: usize, log: DueLog) -> bool {
-        let total = self.cleaner.key_bytes(&self.shared().budgets.limit);
+        let total = self.cleaner.key_bytes(&self.shared().budgets.limit.shares());
         let memory = &self.cleaner.key_memory;
         let share = memory.take(log.key_bytes, total, self.logs().directory_count());
         let (partition, checkpointed, key_bytes) = (&log.partition, log.checkpointed, share.bytes);

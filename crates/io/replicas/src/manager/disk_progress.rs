@@ -42,10 +42,9 @@ pub(super) fn start(replicas: &Arc<ReplicaManager>) {
 async fn watch(replicas: Arc<ReplicaManager>) {
     let (logs, shared) = (&replicas.logs, &replicas.shared);
     let mut disks = Vec::from_iter(logs.healths().map(|_| Progress::default()));
-    let limit_bytes: u64 = shared.directories.iter().map(|it| it.gate.limit_bytes).sum();
-    shared.metrics.unwritten_limit_bytes.set(limit_bytes.cast_signed());
     loop {
         sleep(ROUND).await;
+        shared.resize_gates();
         let (mut findings, mut stalled, mut unwritten_bytes) = (Vec::new(), 0, 0);
         for (at, progress) in disks.iter_mut().enumerate() {
             let (health, gate) = (logs.health(at), &shared.directories[at].gate);

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use config::{MemoryConfig, MemoryShare};
 
-use super::MemoryPool;
+use super::{MemoryLimit, MemoryPool};
 
 /// The memory limit, and the pools that follow from it. Clones share the pools.
 #[derive(Debug, Clone)]
 pub struct MemoryBudgets {
     /// The limit and the sizes of its shares.
-    pub limit: MemoryConfig,
+    pub limit: MemoryLimit,
     /// For the records of Fetch and ShareFetch responses.
     pub responses: Arc<MemoryPool>,
     /// For Produce requests.
@@ -23,9 +23,10 @@ impl MemoryBudgets {
     /// Unused pools.
     #[must_use]
     pub fn new(limit: MemoryConfig) -> Self {
-        let pool = |share| MemoryPool::new(limit.bytes_for(share));
+        let limit = MemoryLimit::new(limit);
+        let pool = |share| MemoryPool::of(limit.permits(move |shares| shares.bytes_for(share)));
         Self {
-            limit,
+            limit: limit.clone(),
             responses: pool(MemoryShare::Responses),
             produce_requests: pool(MemoryShare::ProduceRequests),
             other_requests: pool(MemoryShare::OtherRequests),

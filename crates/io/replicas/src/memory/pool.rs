@@ -12,6 +12,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
+use rpc::Permits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -25,8 +26,7 @@ const PERIODS_MAX: usize = 16;
 /// A number of bytes that clients share.
 #[derive(Debug)]
 pub struct MemoryPool {
-    size_bytes: usize,
-    unused: Arc<Semaphore>,
+    unused: Permits,
     overdraft: Arc<Semaphore>,
     waiting: AtomicUsize,
     shortages: AtomicU64,
@@ -45,9 +45,14 @@ impl MemoryPool {
     /// An unused pool of less than 4 GiB.
     #[must_use]
     pub fn new(size_bytes: usize) -> Arc<Self> {
+        Self::of(Permits::new(size_bytes))
+    }
+
+    /// A pool that has a byte for each permit, also after a resize.
+    #[must_use]
+    pub fn of(unused: Permits) -> Arc<Self> {
         Arc::new(Self {
-            size_bytes,
-            unused: Arc::new(Semaphore::new(size_bytes)),
+            unused,
             overdraft: Arc::new(Semaphore::new(1)),
             waiting: AtomicUsize::new(0),
             shortages: AtomicU64::new(0),
@@ -70,22 +75,22 @@ impl MemoryPool {
     /// Offers shrink with the cube of the unused part, so hundreds of them leave room for more.
     #[must_use]
     pub fn offer(self: &Arc<Self>, wanted: usize) -> Reservation {
-        let whole = self.size_bytes.min(OFFERED_BYTES_MAX);
+        let whole = self.size_bytes().min(OFFERED_BYTES_MAX);
         let unused = whole.saturating_sub(self.used_bytes());
         let spare = unused * unused / whole * unused / whole / 8;
         let mut reservation = self.reservation();
-        reservation.try_grow(wanted.min(spare.max(self.size_bytes / 2048)));
+        reservation.try_grow(wanted.min(spare.max(self.size_bytes() / 2048)));
         reservation
     }
 
     /// The size without the overdraft.
     pub fn size_bytes(&self) -> usize {
-        self.size_bytes
+        self.unused.total()
     }
 
     /// The reserved bytes without the overdraft.
     pub fn used_bytes(&self) -> usize {
-        self.size_bytes - self.unused.available_permits()
+        self.size_bytes().saturating_sub(self.unused.available_permits())
     }
 
     /// The number of reservations that wait.
@@ -101,7 +106,7 @@ impl MemoryPool {
     /// Notes that a client has got fewer records than it could take. That is a shortage once offers have shrunk to an eighth.
     /// They shrink so quickly that even a thousand consumers leave a third of the pool unused.
     pub fn note_cut(&self) {
-        if self.used_bytes() > self.size_bytes.min(OFFERED_BYTES_MAX) / 2 {
+        if self.used_bytes() > self.size_bytes().min(OFFERED_BYTES_MAX) / 2 {
             self.shortages.fetch_add(1, Relaxed);
         }
     }
@@ -193,7 +198,7 @@ impl Reservation {
     fn missing(&self, bytes: usize) -> Option<u32> {
         u32::try_from(bytes - self.bytes)
             .ok()
-            .filter(|_| bytes <= self.pool.size_bytes / 2)
+            .filter(|_| bytes <= self.pool.size_bytes() / 2)
     }
 
     fn add(&mut self, more: OwnedSemaphorePermit) {
@@ -253,7 +258,7 @@ impl Pace {
     pub fn must_yield(&self, room: &Reservation) -> bool {
         let pool = room.pool();
         let moved = pool.moved_bytes.load(Relaxed).wrapping_sub(self.moved_by_all);
-        !room.is_free() && pool.waiting() > 0 && (room.overdraft.is_some() || moved < pool.size_bytes / PERIODS_MAX)
+        !room.is_free() && pool.waiting() > 0 && (room.overdraft.is_some() || moved < pool.size_bytes() / PERIODS_MAX)
     }
 }
 

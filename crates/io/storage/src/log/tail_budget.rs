@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// process. By default a log has its own budget, without a limit.
 #[derive(Debug, Clone)]
 pub struct TailBudget {
-    max_bytes: usize,
+    max_bytes: Arc<AtomicUsize>,
     used: Arc<AtomicUsize>,
 }
 
@@ -16,9 +16,14 @@ impl TailBudget {
     #[must_use]
     pub fn new(max_bytes: usize) -> Self {
         Self {
-            max_bytes,
+            max_bytes: Arc::new(max_bytes.into()),
             used: Arc::default(),
         }
+    }
+
+    /// Changes the limit. Logs drop what exceeds it with their next appends.
+    pub fn resize(&self, max_bytes: usize) {
+        self.max_bytes.store(max_bytes, Ordering::Relaxed);
     }
 
     /// The total size of the batches cached by all logs that share this budget.
@@ -28,7 +33,7 @@ impl TailBudget {
     }
 
     pub(crate) fn is_exceeded(&self) -> bool {
-        self.used_bytes() > self.max_bytes
+        self.used_bytes() > self.max_bytes.load(Ordering::Relaxed)
     }
 
     pub(crate) fn add(&self, bytes: usize) {

@@ -47,7 +47,7 @@ impl Downloads {
     }
 
     fn has_spare_room(&self) -> bool {
-        self.room.available_permits() > self.room_bytes / 2
+        self.room.available_permits() > self.room.total() / 2
     }
 }
 

@@ -12,6 +12,7 @@ use bucket::{Bucket, BucketError};
 use bytes::Bytes;
 use metadata::proto::TierMark;
 use parking_lot::{Mutex, MutexGuard};
+use rpc::Permits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
 use types::{Offset, TopicIdPartition, TopicName};
@@ -91,19 +92,17 @@ pub(super) struct Downloads {
     pub(super) host: Arc<dyn Host>,
     cache: Mutex<Cache>,
     /// The size of all blocks, with those on their way. Read-ahead leaves half of it to the reads that wait.
-    pub(super) room_bytes: usize,
-    pub(super) room: Arc<Semaphore>,
+    pub(super) room: Permits,
     pub(super) requests: Semaphore,
 }
 
 impl Downloads {
-    pub(super) fn new(bucket: Arc<dyn Bucket>, host: Arc<dyn Host>, room_bytes: usize) -> Arc<Self> {
+    pub(super) fn new(bucket: Arc<dyn Bucket>, host: Arc<dyn Host>, room: Permits) -> Arc<Self> {
         Arc::new(Self {
             bucket,
             host,
             cache: Mutex::default(),
-            room_bytes,
-            room: Arc::new(Semaphore::new(room_bytes)),
+            room,
             requests: Semaphore::new(REQUESTS_MAX),
         })
     }
@@ -119,7 +118,7 @@ impl Downloads {
     async fn expire(self: Arc<Self>) {
         loop {
             sleep(EXPIRY_INTERVAL).await;
-            if !self.cache.lock().expire(self.room_bytes / 8) {
+            if !self.cache.lock().expire(self.room.total() / 8) {
                 return;
             }
         }
@@ -217,7 +216,7 @@ impl Downloads {
     }
 
     pub(super) fn room_of(&self, block: &Block) -> u32 {
-        block.size_bytes.clamp(BLOCK_ROOM_MIN, self.room_bytes as u64) as u32
+        block.size_bytes.clamp(BLOCK_ROOM_MIN, self.room.total() as u64) as u32
     }
 
     /// Waits for the room that a block needs during its download (REMOTE-3).

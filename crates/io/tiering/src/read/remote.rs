@@ -24,16 +24,12 @@ pub(crate) fn remote_records(tier: &Arc<Tier>) -> Box<dyn RemoteRecords> {
         tier: Arc::downgrade(tier),
         reported: Arc::default(),
     };
-    let room_bytes = tier
-        .replicas
-        .shared()
-        .budgets
-        .limit
-        .bytes_for(config::MemoryShare::Downloads);
+    let limit = &tier.replicas.shared().budgets.limit;
+    let room = limit.permits(|shares| shares.bytes_for(config::MemoryShare::Downloads));
     Box::new(BucketRecords(Downloads::new(
         Arc::clone(&tier.bucket),
         Arc::new(host),
-        room_bytes,
+        room,
     )))
 }
 

@@ -150,7 +150,11 @@ impl Tiered {
             }),
             end: Offset(end),
         };
-        let downloads = Downloads::new(Arc::clone(&world) as _, Arc::clone(&world) as _, ROOM_BYTES);
+        let downloads = Downloads::new(
+            Arc::clone(&world) as _,
+            Arc::clone(&world) as _,
+            rpc::Permits::new(ROOM_BYTES),
+        );
         Self {
             world,
             downloads,

@@ -56,6 +56,13 @@ impl Stream {
         }
     }
 
+    /// Lowers the limit of the encrypted bytes that are read ahead.
+    pub fn limit_read_buffer(&mut self, bytes: usize) {
+        if let Transport::Tls(tls) = &mut self.0 {
+            tls.limit_read_buffer(bytes);
+        }
+    }
+
     /// Lowers the limit of the encrypted bytes that wait while the socket is full.
     pub fn limit_write_buffer(&mut self, bytes: usize) {
         if let Transport::Tls(tls) = &mut self.0 {

@@ -9,7 +9,7 @@ use tokio::io::{AsyncBufRead as _, AsyncRead as _, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 
-use super::socket::{Immediate, Socket};
+use super::socket::{Immediate, READ_AHEAD_BYTES, Socket};
 use crate::HandshakeError;
 use crate::peer_trust::PeerTrust;
 
@@ -52,6 +52,10 @@ impl Encrypted {
 
     pub(super) fn tcp(&self) -> &TcpStream {
         &self.tls.get_ref().0.tcp
+    }
+
+    pub(super) fn limit_read_buffer(&mut self, bytes: usize) {
+        self.tls.get_mut().0.ahead_bytes_max = bytes.clamp(1, READ_AHEAD_BYTES);
     }
 
     pub(super) fn limit_write_buffer(&mut self, bytes: usize) {

@@ -12,13 +12,14 @@ use tokio::net::TcpStream;
 use crate::handshake::check_size;
 
 /// The most bytes that one system call reads. rustls alone would read 4 KiB at a time.
-const READ_AHEAD_BYTES: usize = 64 << 10;
+pub(super) const READ_AHEAD_BYTES: usize = 64 << 10;
 
 /// A TCP connection that carries TLS records. An idle one holds no buffer.
 pub(crate) struct Socket {
     pub(crate) tcp: TcpStream,
     /// The received bytes that rustls hasn't taken yet.
     ahead: Bytes,
+    pub(super) ahead_bytes_max: usize,
     /// How many bytes rustls has taken for the handshake. `None` after the handshake.
     pub(crate) handshake_bytes: Option<usize>,
 }
@@ -29,6 +30,7 @@ impl Socket {
         Self {
             tcp,
             ahead: received.into(),
+            ahead_bytes_max: READ_AHEAD_BYTES,
             handshake_bytes: Some(0),
         }
     }
@@ -40,7 +42,7 @@ impl AsyncRead for Socket {
         check_size(this.handshake_bytes.unwrap_or(0)).map_err(io::Error::other)?;
         if this.ahead.is_empty() {
             ready!(this.tcp.poll_read_ready(cx))?;
-            let mut received = Vec::with_capacity(READ_AHEAD_BYTES);
+            let mut received = Vec::with_capacity(this.ahead_bytes_max);
             ready!(pin!(this.tcp.read_buf(&mut received)).poll(cx))?;
             this.ahead = received.into();
         }

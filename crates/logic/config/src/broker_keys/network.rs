@@ -141,7 +141,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "socket.listen.backlog.size": Int = "1024", AtLeast(1); ReadOnly Acts;
         "The length of the kernel's queue of new connections.";
     "socket.receive.buffer.bytes": Int = "-1", Any; ReadOnly Acts;
-        "The kernel's receive buffer for a client's connection (SO_RCVBUF); -1 leaves it to the kernel.";
+        "The largest receive buffer for a client's connection, counted as for SO_RCVBUF. With -1, only the traffic and the memory limit decide.";
     "socket.request.max.bytes": Int = "104857600", AtLeast(1); ReadOnly Acts;
         "The largest request that is accepted, in bytes.";
     "socket.send.buffer.bytes": Int = "-1", Any; ReadOnly Acts;

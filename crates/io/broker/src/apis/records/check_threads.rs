@@ -10,6 +10,7 @@ use std::thread::available_parallelism;
 use config::{MemoryConfig, MemoryShare};
 use records::BatchError;
 use replicas::BlockingPool;
+use rpc::Permits;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, oneshot};
 
@@ -53,26 +54,31 @@ impl CheckQueue {
 /// A broker's threads for checks.
 #[derive(Debug)]
 pub(crate) struct CheckThreads {
-    light: Arc<Semaphore>,
+    light: Permits,
     /// These threads use at most half of the cores.
-    pub(super) heavy: Arc<Semaphore>,
+    pub(super) heavy: Permits,
     /// The threads that read records by their schemas. Topics without that check never wait for them.
-    schemas: Arc<Semaphore>,
+    schemas: Permits,
 }
 
 impl CheckThreads {
     pub(crate) fn new(memory: &MemoryConfig) -> Self {
-        let cores = available_parallelism().map_or(1, usize::from);
-        let heavy = (cores / 2)
-            .min(memory.bytes_for(MemoryShare::Decoders) / HEAVY_BYTES)
-            .max(1);
-        Self {
-            light: Arc::new(Semaphore::new(cores.clamp(2, LIGHT_THREADS_MAX).min(memory.decoders()))),
-            heavy: Arc::new(Semaphore::new(heavy)),
-            schemas: Arc::new(Semaphore::new(
-                (cores / 2).clamp(1, SCHEMA_THREADS_MAX).min(memory.decoders()),
-            )),
-        }
+        let threads = Self {
+            light: Permits::new(0),
+            heavy: Permits::new(0),
+            schemas: Permits::new(0),
+        };
+        threads.resize(memory);
+        threads
+    }
+
+    pub(crate) fn resize(&self, memory: &MemoryConfig) {
+        let (cores, decoders) = (available_parallelism().map_or(1, usize::from), memory.decoders());
+        let heavy = (cores / 2).min(memory.bytes_for(MemoryShare::Decoders) / HEAVY_BYTES);
+        self.light.resize(cores.clamp(2, LIGHT_THREADS_MAX).min(decoders));
+        self.heavy.resize(heavy.max(1));
+        self.schemas
+            .resize((cores / 2).clamp(1, SCHEMA_THREADS_MAX).min(decoders));
     }
 
     /// Finishes at least the first check of `queue`. Without threads in `pool`, as in the simulation, the checks run on

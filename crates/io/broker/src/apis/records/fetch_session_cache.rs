@@ -135,6 +135,11 @@ impl FetchSessionCache {
         }
     }
 
+    /// Changes the memory. A session that no longer fits ends with its next request.
+    pub(crate) fn resize(&self, bytes: usize) {
+        self.sessions.lock().partitions_max = bytes / PARTITION_BYTES;
+    }
+
     /// Determines which partitions a fetch reads. For an incremental request, these are all partitions of its session,
     /// including those that the request omits.
     pub(crate) fn begin(&self, request: SessionRequest<'_>, now: Instant) -> Result<FetchContext, ErrorCode> {
