@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores. With PACKAGES=DIR, the sections test the files of `cargo xtask release` in DIR instead.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic keeping processes damage queues ordered mirror bucket stores trust combined balance scale hosts growth costs overload soak differ clients schemas console image packages kubernetes upgrade ports)
+sections=(build logic keeping processes damage queues ordered mirror bucket stores trust combined balance scale hosts growth costs overload kernel soak differ clients schemas console image packages kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -194,6 +194,19 @@ section_overload() {
   install_python_tools
   use_shipped_binary
   step scenarios bash tests/overload/run.sh
+}
+
+# A node in QEMU, on Debian's current kernel with cgroup v2: memory, a slow disk, a failed sync and a power cut. At most 15 minutes.
+section_kernel() {
+  install qemu-system-x86_64 qemu-system-x86
+  install mkfs.ext4 e2fsprogs
+  install dmsetup dmsetup
+  install xz xz-utils
+  install strip binutils
+  # The script downloads the newest kernel that these lists name.
+  apt-get update -qq
+  use_shipped_binary
+  step scenarios bash tests/kernel/run.sh
 }
 
 # Ten minutes of the soak test. It builds the last release once.
