@@ -109,6 +109,9 @@ pub fn allocate(file: &File, length: u64) -> Result<(), Errno> {
 /// The kernel reports a failed write only once. So treat an error like that of a sync: a later sync may succeed.
 #[expect(unsafe_code, reason = "rustix has no sync_file_range")]
 pub fn write_out(file: &File, range: Range<u64>, wait: bool) -> io::Result<()> {
+    if !has_own_pages(file) {
+        return if wait { sync_range(file, range) } else { Ok(()) };
+    }
     let waits = libc::SYNC_FILE_RANGE_WAIT_BEFORE | libc::SYNC_FILE_RANGE_WAIT_AFTER;
     let flags = libc::SYNC_FILE_RANGE_WRITE | if wait { waits } else { 0 };
     let (start, length) = (range.start.cast_signed(), (range.end - range.start).cast_signed());
@@ -122,6 +125,48 @@ pub fn write_out(file: &File, range: Range<u64>, wait: bool) -> io::Result<()> {
         Some(Errno::NOSYS | Errno::OPNOTSUPP) => crate::portable::write_out(file, range, wait),
         _ => Err(error),
     }
+}
+
+/// Whether `sync_file_range` is known to reach the disk. It writes only the file's own pages in the page cache. On
+/// overlayfs the pages belong to another file, and ZFS has its own cache. The call then succeeds without writing.
+pub(crate) fn has_own_pages(file: &File) -> bool {
+    const EXT4: u32 = 0xef53;
+    const XFS: u32 = 0x5846_5342;
+    const BTRFS: u32 = 0x9123_683e;
+    const F2FS: u32 = 0xf2f5_2010;
+    rustix::fs::fstatfs(file).is_ok_and(|found| [EXT4, XFS, BTRFS, F2FS].contains(&(found.f_type as u32)))
+}
+
+/// Syncs a part of a file that is open for writing. Only `msync` passes a range to the file system's own sync.
+#[expect(unsafe_code, reason = "the standard library can't map a file")]
+pub(crate) fn sync_range(file: &File, range: Range<u64>) -> io::Result<()> {
+    /// A multiple of every page size.
+    const ALIGNMENT: u64 = 64 << 10;
+    let start = range.start / ALIGNMENT * ALIGNMENT;
+    let (length, descriptor) = ((range.end - start) as usize, file.as_raw_fd());
+    let (anywhere, position) = (std::ptr::null_mut(), start.cast_signed());
+    // SAFETY: the kernel chooses unused addresses, and nothing reads or writes them.
+    let mapping = unsafe {
+        libc::mmap(
+            anywhere,
+            length,
+            libc::PROT_NONE,
+            libc::MAP_SHARED,
+            descriptor,
+            position,
+        )
+    };
+    if mapping == libc::MAP_FAILED {
+        return file.sync_data();
+    }
+    // SAFETY: the addresses are those of the mapping above.
+    let synced = match unsafe { libc::msync(mapping, length, libc::MS_SYNC) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    };
+    // SAFETY: the same, and they aren't used afterwards.
+    unsafe { libc::munmap(mapping, length) };
+    synced
 }
 
 /// Frees the cached pages of a synced file. A failure only leaves them there. Blocks on the disk.

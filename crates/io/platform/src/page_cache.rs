@@ -28,7 +28,8 @@ struct Span {
 #[derive(Default)]
 struct Counts {
     cached_pages: u64,
-    others: [u64; 4],
+    dirty_pages: u64,
+    others: [u64; 3],
 }
 
 /// Whether a read of these bytes would send a request to the disk. `None` if the kernel doesn't tell (before Linux 6.5).
@@ -43,7 +44,7 @@ pub(crate) fn would_start_disk_read(file: &File, length: usize, position: u64) -
         start: position,
         length: end - position,
     };
-    Some(cached_pages(file, &span)? < end.div_ceil(page_bytes) - position / page_bytes)
+    Some(counts(file, &span)?.cached_pages < end.div_ceil(page_bytes) - position / page_bytes)
 }
 
 #[expect(unsafe_code, reason = "the standard library doesn't tell the page size")]
@@ -53,12 +54,48 @@ fn page_bytes() -> Option<u64> {
 }
 
 #[expect(unsafe_code, reason = "rustix has no cachestat")]
-fn cached_pages(file: &File, span: &Span) -> Option<u64> {
+fn counts(file: &File, span: &Span) -> Option<Counts> {
     if !*MAY_ASK {
         return None;
     }
     let mut counts = Counts::default();
     // SAFETY: the descriptor is open, and both structs have the kernel's layout and outlive the call.
     let result = unsafe { libc::syscall(SYS_CACHESTAT, file.as_raw_fd(), &raw const *span, &raw mut counts, 0) };
-    (result == 0).then_some(counts.cached_pages)
+    (result == 0).then_some(counts)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::FileExt as _;
+    use std::process::Command;
+
+    use super::*;
+
+    /// It needs root, a temporary folder on a disk, and Linux 6.5. Otherwise it checks nothing.
+    #[test]
+    fn on_overlayfs_a_step_reaches_the_disk() {
+        const HALF: u64 = 8 << 20;
+        let folder = tempfile::tempdir().unwrap();
+        let mount = "mkdir lower upper work merged && \
+            mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work overlay merged";
+        let run = |line| {
+            Command::new("sh")
+                .args(["-c", line])
+                .current_dir(&folder)
+                .output()
+                .unwrap()
+        };
+        if !crate::linux::has_own_pages(&File::open(&folder).unwrap()) || !run(mount).status.success() {
+            return;
+        }
+        let file = File::create_new(folder.path().join("merged/log"));
+        // The open file keeps the file system until the test ends.
+        run("umount --lazy merged");
+        let (file, upper) = (file.unwrap(), File::open(folder.path().join("upper/log")).unwrap());
+        file.write_all_at(&vec![1; 2 * HALF as usize], 0).unwrap();
+        crate::write_out(&file, 1..HALF, true).unwrap();
+        if let Some(first) = counts(&upper, &Span { start: 0, length: HALF }) {
+            assert_eq!(first.dirty_pages, 0);
+        }
+    }
 }

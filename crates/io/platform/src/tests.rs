@@ -140,3 +140,13 @@ fn only_the_portable_side_refuses_and_names_the_feature() {
         [true, false]
     );
 }
+
+#[test]
+fn a_range_is_synced_on_any_file_system_and_at_any_position() {
+    let mut file = tempfile::tempfile().unwrap();
+    file.write_all(&[1; 200_000]).unwrap();
+    for range in [0..0, 0..1, 70_001..130_003, 199_999..900_000] {
+        linux::sync_range(&file, range).unwrap();
+    }
+    assert!(!linux::has_own_pages(&File::open("/dev/null").unwrap()));
+}

@@ -99,10 +99,7 @@ impl File for RealFile {
     }
 
     fn allocate(&self, length: u64) -> io::Result<()> {
-        match platform::allocate(&self.0, length) {
-            Err(Errno::OPNOTSUPP | Errno::NOSYS) => fill(&self.0, length),
-            other => Ok(other?),
-        }
+        reserve(&self.0, length, platform::allocate)
     }
 
     fn changed(&self) -> Option<TimestampMs> {
@@ -127,13 +124,26 @@ impl File for RealFile {
     }
 }
 
-/// Reserves disk space by writing bytes, on file systems without `fallocate`. The bytes are random, because zeroes take
-/// no space on a compressing file system such as ZFS.
+/// Reserves disk space with `allocate`, or else by writing. On ZFS, `fallocate` succeeds and only leaves a hole.
+fn reserve(file: &fs::File, length: u64, allocate: fn(&fs::File, u64) -> Result<(), Errno>) -> io::Result<()> {
+    /// The unit of `st_blocks`.
+    const BLOCK_BYTES: u64 = 512;
+    let length_before = file.metadata()?.len();
+    match allocate(file, length) {
+        Ok(()) if file.metadata()?.blocks() * BLOCK_BYTES >= length => return Ok(()),
+        Ok(()) => file.set_len(length_before)?,
+        Err(Errno::OPNOTSUPP | Errno::NOSYS) => {}
+        Err(error) => return Err(error.into()),
+    }
+    fill(file, length)
+}
+
+/// Reserves disk space by writing bytes. They are random, because zeroes take no space on a file system that compresses.
 fn fill(file: &fs::File, length: u64) -> io::Result<()> {
     let mut position = file.metadata()?.len();
     let mut start = [0; 64];
     if position > 0 && file.read_at(&mut start, 0)? > 0 && start == [0; 64] {
-        // An earlier release has filled the file with zeroes, which may take no disk space. Overwrite them.
+        // An earlier release has left zeroes or a hole, which may take no disk space. Overwrite them.
         position = 0;
     }
     let mut noise = vec![0; 64 << 10];
@@ -345,6 +355,19 @@ mod tests {
             assert_eq!(content.len(), LENGTH);
             let compressed = compress(Compression::Zstd, content).unwrap();
             assert!(compressed.len() >= LENGTH, "{} bytes", compressed.len());
+        }
+    }
+
+    #[test]
+    fn room_is_reserved_although_fallocate_leaves_a_hole() {
+        let as_on_zfs = |file: &fs::File, length| rustix::fs::ftruncate(file, length);
+        let file = tempfile::NamedTempFile::new().unwrap();
+        // The reserve of an earlier release, the same reserve again, and a probe for more.
+        file.as_file().set_len(200_000).unwrap();
+        for length in [200_000, 200_000, 900_000] {
+            reserve(file.as_file(), length, as_on_zfs).unwrap();
+            let compressed = compress(Compression::Zstd, fs::read(file.path()).unwrap()).unwrap();
+            assert!(compressed.len() as u64 >= length, "{} of {length}", compressed.len());
         }
     }
 }
