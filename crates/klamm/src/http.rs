@@ -6,16 +6,17 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
+use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::IntoResponse;
 use axum::routing::get;
 use broker::BrokerContext;
-use config::ServerConfig;
+use config::{MemoryShare, ServerConfig};
 use controller::Controller;
 use controller::raft::MetadataQuorum;
-use http_server::HttpListener;
+use http_server::{HttpListener, HttpMemory, Purpose};
 use login::NodeSecurity;
 use metadata::proto::FindingKind;
 use metadata::{MetadataImage, StopPartition, StopRisks, StopVoter, risks_of_stopping};
@@ -53,11 +54,15 @@ pub(crate) struct NodeHealth {
     /// The state that the metrics keep between scrapes. A scrape holds this lock throughout, so concurrent scrapes run
     /// one at a time and occupy only one core.
     metrics: Arc<Mutex<NodeMetrics>>,
+    /// The memory of all the node's HTTP ports.
+    pub(crate) memory: HttpMemory,
 }
 
 impl NodeHealth {
     pub(crate) fn new(config: Arc<ServerConfig>, security: Arc<NodeSecurity>) -> Arc<Self> {
+        let node = Arc::clone(&config);
         Arc::new(Self {
+            memory: HttpMemory::of_node(move || node.memory.bytes_for(MemoryShare::Http)),
             config,
             broker: OnceLock::new(),
             controller: OnceLock::new(),
@@ -304,20 +309,33 @@ async fn metrics(State(health): State<Arc<NodeHealth>>, uri: Uri, headers: Heade
         Err(error) => return (StatusCode::BAD_REQUEST, error).into_response(),
     };
     let mut metrics = Arc::clone(&health.metrics).lock_owned().await;
-    // The metrics can be megabytes of text, so they are encoded on a blocking thread, where they delay no requests.
-    let encoded = tokio::task::spawn_blocking(move || {
-        let text = metrics.scrape(
-            &health.config,
-            health.broker.get(),
-            health.controller.get(),
-            health.is_cpu_scarce.load(Ordering::Relaxed),
-            options,
-        );
-        text.map(|text| format.convert(text))
-    });
-    match encoded.await {
-        Ok(Ok(text)) => (StatusCode::OK, [(CONTENT_TYPE, format.content_type())], text).into_response(),
-        Ok(Err(_)) | Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    let room = health.memory.room(Purpose::Work);
+    loop {
+        let (health, options, own_room) = (Arc::clone(&health), options.clone(), room.clone());
+        // The metrics can be megabytes of text, so they are encoded on a blocking thread, where they delay no requests.
+        let encoded = tokio::task::spawn_blocking(move || {
+            let text = metrics.scrape(
+                &health.config,
+                health.broker.get(),
+                health.controller.get(),
+                health.is_cpu_scarce.load(Ordering::Relaxed),
+                options,
+                &own_room,
+            );
+            (text.map(|text| format.convert(text)), metrics)
+        });
+        metrics = match encoded.await {
+            Ok((Ok(text), _)) => {
+                room.set(text.len());
+                return ([(CONTENT_TYPE, format.content_type())], room.attach(Bytes::from(text))).into_response();
+            }
+            Ok((Err(_), metrics)) if room.refused_bytes() > 0 => metrics,
+            _ => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+        };
+        if let Err(shortage) = room.wait_for_refused().await {
+            let text = format!("{shortage} /metrics?partitions=none needs less.\n");
+            return (StatusCode::SERVICE_UNAVAILABLE, text).into_response();
+        }
     }
 }
 
@@ -425,7 +443,8 @@ mod tests {
             let config = Settings::read(&SettingsSource::default(), variables).config.unwrap();
             let options = ScrapeOptions::default().with_names(shows_names(&config));
             let mut metrics = NodeMetrics::new(login::LoginMetrics::default());
-            let text = metrics.scrape(&config, None, None, false, options).unwrap();
+            let room = HttpMemory::fixed(1 << 20).room(Purpose::Work);
+            let text = metrics.scrape(&config, None, None, false, options, &room).unwrap();
             assert!(text.contains("underreplicatedpartitions"));
             text.contains("kafka_consumergroup_lag")
         };

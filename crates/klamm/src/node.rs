@@ -42,11 +42,12 @@ pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) 
             budget: SocketBudget::new(shares.http, shares.http),
             tls: None,
             reuse: Reuse::Never,
+            memory: health.memory.clone(),
         };
         http::serve(listener, Arc::clone(&health));
     }
     let host_name = host_name();
-    let console = node_console::start(&config, &host_name, shares.console).await?;
+    let console = node_console::start(&config, &host_name, shares.console, &health.memory).await?;
     let environment = NodeEnvironment {
         release: Release::current(),
         network: Arc::new(security.network.clone()),

@@ -7,6 +7,7 @@ use admin::explain::explain;
 use config::ServerConfig;
 use config::security::{ClientSecurity, ConsoleConfig};
 use console::{Access, Console, ConsoleSettings};
+use http_server::HttpMemory;
 
 use crate::error_text::{SettingError, port_error};
 use crate::listening::{bind, first_address};
@@ -18,6 +19,7 @@ pub(crate) async fn start(
     node: &ServerConfig,
     host_name: &str,
     connections_max: usize,
+    memory: &HttpMemory,
 ) -> anyhow::Result<Option<Console>> {
     let Some(config) = &node.security.console else {
         return Ok(None);
@@ -33,7 +35,8 @@ pub(crate) async fn start(
         }
         Err(error) => return Err(port_error(KEY, &error.into())),
     };
-    let started = settings(node, config, host_name, connections_max).and_then(|it| Console::start(socket, it));
+    let started =
+        settings(node, config, host_name, connections_max, memory.clone()).and_then(|it| Console::start(socket, it));
     started.map(Some).map_err(|error| refused(&error))
 }
 
@@ -44,7 +47,8 @@ pub(crate) async fn check(node: &ServerConfig, host_name: &str) -> anyhow::Resul
     };
     let address = first_address(&config.endpoint).await;
     let address = address.map_err(|error| port_error(KEY, &error.into()))?;
-    let checked = settings(node, config, host_name, 0).and_then(|it| Console::check(address, &it));
+    let checked =
+        settings(node, config, host_name, 0, HttpMemory::fixed(0)).and_then(|it| Console::check(address, &it));
     checked.map_err(|error| refused(&error))
 }
 
@@ -58,6 +62,7 @@ fn settings(
     config: &ConsoleConfig,
     host_name: &str,
     connections_max: usize,
+    memory: HttpMemory,
 ) -> anyhow::Result<ConsoleSettings> {
     let listeners = &node.listeners;
     let mut all = listeners.advertised.iter().chain(&listeners.broker);
@@ -84,6 +89,7 @@ fn settings(
             .collect(),
         proxies: config.proxies.clone(),
         connections_max,
+        memory,
         is_in_node: true,
     })
 }

@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use broker::BrokerContext;
 use config::ServerConfig;
-use http_server::{HttpListener, Reuse, SocketBudget};
+use http_server::{HttpListener, HttpMemory, Reuse, SocketBudget};
 use tokio::net::TcpListener;
 
 use crate::error_text::port_error;
 use crate::listening::{bind, first_address};
 
 const KEY: &str = "klamm.schema.registry.listener";
+/// The registry gets one connection for this much of the memory for HTTP. Headers and small bodies take no room there.
+const CONNECTION_BYTES: usize = 128 << 10;
 
 /// Binds the node's ports. It replaces the port 0 in `node`, because the broker registers with its ports.
 pub(crate) async fn bind_ports(node: &mut ServerConfig) -> anyhow::Result<Vec<TcpListener>> {
@@ -34,7 +36,8 @@ pub(crate) async fn check(node: &ServerConfig) -> anyhow::Result<()> {
 }
 
 /// Starts to answer. The broker must have the current users and ACLs by now (LISTEN-1).
-pub(crate) fn serve(sockets: Vec<TcpListener>, broker: &BrokerContext, connections_max: usize) {
+pub(crate) fn serve(sockets: Vec<TcpListener>, broker: &BrokerContext, connections_max: usize, memory: &HttpMemory) {
+    let connections_max = connections_max.min(memory.size_bytes() / CONNECTION_BYTES);
     let spare = connections_max / 4;
     let budget = SocketBudget::new(connections_max - spare, spare);
     let ports = sockets
@@ -48,6 +51,7 @@ pub(crate) fn serve(sockets: Vec<TcpListener>, broker: &BrokerContext, connectio
                 budget: Arc::clone(&budget),
                 tls: secured.as_ref().and_then(|it| it.tls()),
                 reuse: Reuse::KeepAlive,
+                memory: memory.clone(),
             };
             registry::Port { listener, secured }
         });

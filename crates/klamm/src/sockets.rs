@@ -114,6 +114,8 @@ impl Ports for Sockets {
     }
 
     fn serve_broker(&self, bound: Self::Bound, broker: &Arc<BrokerContext>, services: Services) -> Self::Serving {
+        let memory = self.health.memory.clone();
+        broker.registry.share_memory(memory.clone());
         let internal = GrpcServer::start(services);
         let inter_broker = &self.config.listeners.inter_broker;
         let registry = std::mem::take(&mut *self.registry.lock());
@@ -128,7 +130,7 @@ impl Ports for Sockets {
         let broker = Arc::clone(broker);
         tokio::spawn(async move {
             if log_when_serving(&broker).await.is_some() && !registry.is_empty() {
-                node_registry::serve(registry, &broker, for_registry);
+                node_registry::serve(registry, &broker, for_registry, &memory);
             }
         });
         server

@@ -42,6 +42,9 @@ impl ApiRange {
     }
 }
 
+/// Whether the caller has memory for a response of this many bytes.
+pub type Admits<'a> = &'a (dyn Fn(usize) -> bool + Sync);
+
 /// A request of any type. It is encoded when the broker, and so the version, is known.
 #[derive(Clone, Copy)]
 pub struct Call<'a> {
@@ -49,6 +52,7 @@ pub struct Call<'a> {
     pub(crate) request_header: fn(i16) -> i16,
     pub(crate) response_header: fn(i16) -> i16,
     pub(crate) body: &'a dyn Body,
+    pub(crate) admits: Option<Admits<'a>>,
 }
 
 impl<'a> Call<'a> {
@@ -59,7 +63,14 @@ impl<'a> Call<'a> {
             request_header: R::header_version,
             response_header: R::Response::header_version,
             body: request,
+            admits: None,
         }
+    }
+
+    /// Asks `admits` before a response of more than a few kilobytes is read. A refusal closes the connection.
+    #[must_use]
+    pub fn admitting(self, admits: Option<Admits<'a>>) -> Self {
+        Self { admits, ..self }
     }
 }
 

@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
 use wire::messages::{ApiVersionsRequest, RequestHeader};
 use wire::protocol::{Encodable, Request, StrBytes};
-use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, NotKafka, skip_tagged_fields};
+use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, FrameStep, NotKafka, skip_tagged_fields};
 
 use crate::call::api_name;
 use crate::{ApiRange, Call, ClientError, ConnectError, Connector, Opened, Pipe, Reply};
@@ -309,7 +309,7 @@ impl Client {
         self.correlation_id = self.correlation_id.wrapping_add(1);
         let frame = self.encode_request(call, version)?;
         let mut reply = Reply {
-            body: self.send_and_receive(&frame, deadline).await?,
+            body: self.send_and_receive(&frame, call.admits, deadline).await?,
             address: Arc::clone(&self.address),
             key: call.api.key,
             version,
@@ -320,7 +320,12 @@ impl Client {
         Ok(reply)
     }
 
-    async fn send_and_receive(&mut self, frame: &[u8], deadline: Deadline) -> Result<Bytes, ClientError> {
+    async fn send_and_receive(
+        &mut self,
+        frame: &[u8],
+        admits: Option<crate::Admits<'_>>,
+        deadline: Deadline,
+    ) -> Result<Bytes, ClientError> {
         self.broken = true;
         if let Connection::Socket(opened, connector) = &mut self.connection
             && opened.reauthenticate_at.is_some_and(|at| at <= Instant::now())
@@ -346,7 +351,18 @@ impl Client {
             }
             Err(_) => return Err(deadline.missed(&self.address, "send")),
         }
-        let read = timeout_at(deadline.at, self.reader.next(stream)).await;
+        let (reader, allowed) = (&mut self.reader, admits.map_or(usize::MAX, |_| 0));
+        let receive = async {
+            match reader.next_within(stream, allowed).await? {
+                FrameStep::Whole(frame) => Ok(Some(frame)),
+                FrameStep::Closed => Ok(None),
+                FrameStep::Needs { frame_bytes, .. } if admits.is_none_or(|it| it(frame_bytes)) => {
+                    reader.next(stream).await
+                }
+                FrameStep::Needs { .. } => Err(FrameError::Io(std::io::ErrorKind::OutOfMemory.into())),
+            }
+        };
+        let read = timeout_at(deadline.at, receive).await;
         let read = read.map_err(|_| deadline.missed(&self.address, "receive"))?;
         let address = || self.address.to_string();
         match read {

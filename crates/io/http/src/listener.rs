@@ -10,6 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 use crate::connection::{CertifiedUser, HEADER_WAIT, Peer, Reuse, Terms, answer};
+use crate::memory::HttpMemory;
 
 /// The wait for headers while all regular places are taken. It is short, so that slow clients can't keep a health check
 /// out.
@@ -28,6 +29,8 @@ pub struct HttpListener {
     pub tls: Option<Arc<tls::Server>>,
     /// Whether connections stay open between requests.
     pub reuse: Reuse,
+    /// Each response has a room there until it is written.
+    pub memory: HttpMemory,
 }
 
 impl HttpListener {
@@ -40,7 +43,7 @@ impl HttpListener {
             } else {
                 (self.reuse, HEADER_WAIT)
             };
-            let (app, tls) = (app.clone(), self.tls.clone());
+            let (app, tls, memory) = (app.clone(), self.tls.clone(), self.memory.clone());
             tokio::spawn(async move {
                 // Idle connections can't keep the spare places, so a health check still gets an answer.
                 if place.admits(&tcp).await
@@ -51,6 +54,7 @@ impl HttpListener {
                         user,
                         reuse,
                         header_wait,
+                        memory,
                     };
                     answer(stream, app, terms).await;
                 }
@@ -92,6 +96,7 @@ mod tests {
             budget: SocketBudget::new(1, 1),
             tls: None,
             reuse: Reuse::KeepAlive,
+            memory: HttpMemory::fixed(0),
         };
         tokio::spawn(listener.serve(Router::new().route("/", get(async || "x"))));
 

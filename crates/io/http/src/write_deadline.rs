@@ -2,6 +2,7 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -9,20 +10,32 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
 /// A stream whose writes fail when they have made no progress for a time.
-pub(crate) struct WriteDeadline<S> {
+pub(crate) struct WriteDeadline<'a, S> {
     stream: S,
+    written_bytes: &'a AtomicUsize,
     wait: Duration,
     /// Set while a write is blocked.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S: Unpin> WriteDeadline<S> {
-    pub(crate) fn new(stream: S, wait: Duration) -> Self {
+impl<'a, S: Unpin> WriteDeadline<'a, S> {
+    pub(crate) fn new(stream: S, wait: Duration, written_bytes: &'a AtomicUsize) -> Self {
         Self {
             stream,
+            written_bytes,
             wait,
             deadline: None,
         }
+    }
+
+    fn counted(
+        &mut self,
+        context: &mut Context<'_>,
+        write: impl FnOnce(Pin<&mut S>, &mut Context<'_>) -> Poll<io::Result<usize>>,
+    ) -> Poll<io::Result<usize>> {
+        let written = ready!(self.limited(context, write))?;
+        self.written_bytes.fetch_add(written, Ordering::Relaxed);
+        Poll::Ready(Ok(written))
     }
 
     fn limited<T>(
@@ -40,16 +53,16 @@ impl<S: Unpin> WriteDeadline<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for WriteDeadline<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for WriteDeadline<'_, S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.get_mut().stream).poll_read(context, buffer)
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for WriteDeadline<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for WriteDeadline<'_, S> {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.get_mut()
-            .limited(context, |stream, context| stream.poll_write(context, bytes))
+            .counted(context, |stream, context| stream.poll_write(context, bytes))
     }
 
     fn poll_write_vectored(
@@ -58,7 +71,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for WriteDeadline<S> {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.get_mut()
-            .limited(context, |stream, context| stream.poll_write_vectored(context, slices))
+            .counted(context, |stream, context| stream.poll_write_vectored(context, slices))
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -1,6 +1,7 @@
 //! The results of a call to the registry.
 
 use bytes::Bytes;
+use http_server::Refusal;
 use subjects::Decision;
 
 /// A response of the REST API.
@@ -24,6 +25,12 @@ impl Answer {
             status,
             body: body.into(),
         }
+    }
+}
+
+impl From<Refusal> for Answer {
+    fn from(refusal: Refusal) -> Self {
+        Self::error(refusal.status.as_u16().into(), &refusal.text)
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use http_server::{HttpMemory, Purpose, Room};
 use rpc::proto::{RegistryRequest, SchemaReply};
 use subjects::Permission;
 use tokio::time::Instant;
@@ -16,7 +17,7 @@ use crate::Answer;
 
 /// Among the topics of a reply, this stands for [`Permission::ReadAnyTopic`]. No topic has this name.
 pub(crate) const ANY_TOPIC: &str = "";
-/// Enough for 10,000 schemas of 3 kB. A full cache is cleared.
+/// Enough for 10,000 schemas of 3 kB. A small node keeps less. A full cache is cleared.
 const BYTES_MAX: usize = 32 << 20;
 /// What an entry or a name costs beside its text.
 const OVERHEAD_BYTES: usize = 100;
@@ -31,7 +32,7 @@ pub(crate) struct Cache {
     checked_at: Option<Instant>,
     /// By path and query.
     entries: BTreeMap<String, Entry>,
-    bytes: usize,
+    room: Option<Room>,
 }
 
 #[derive(Debug)]
@@ -87,7 +88,7 @@ impl Cache {
         }
     }
 
-    pub(crate) fn insert(&mut self, target: String, status: u16, reply: &SchemaReply) {
+    pub(crate) fn insert(&mut self, target: String, status: u16, reply: &SchemaReply, memory: &HttpMemory) {
         let is_kept = status == 200;
         let is_kept = is_kept || bugs::is_planted(bugs::Bug::SchemaMissIsCached);
         if !is_kept || self.entries.contains_key(&target) {
@@ -95,10 +96,18 @@ impl Cache {
         }
         let topics = reply.described_topics.clone();
         let names: usize = topics.iter().chain([&target]).map(|it| it.len() + OVERHEAD_BYTES).sum();
-        if self.bytes + names + reply.body.len() > BYTES_MAX {
+        let (bytes, bytes_max) = (
+            names + reply.body.len(),
+            BYTES_MAX.min(memory.bytes_max(Purpose::Kept) / 2),
+        );
+        if bytes > bytes_max {
+            return;
+        }
+        if self.room.as_ref().map_or(0, Room::bytes) + bytes > bytes_max {
             self.clear();
         }
-        self.bytes += names + reply.body.len();
+        let room = self.room.get_or_insert_with(|| memory.room(Purpose::Kept));
+        room.set(room.bytes() + bytes);
         // The reply's body would keep the whole buffer of its connection.
         let body = Bytes::copy_from_slice(&reply.body);
         let answer = Answer { status, body };
@@ -111,7 +120,7 @@ impl Cache {
             return;
         }
         self.entries.clear();
-        self.bytes = 0;
+        self.room = None;
     }
 }
 
@@ -138,8 +147,8 @@ mod tests {
     fn an_entry_needs_its_permissions_and_ends_with_the_next_record() {
         let mut cache = Cache::default();
         assert!(cache.advance(topic(1), &reply(5)));
-        cache.insert("hit".to_owned(), 200, &reply(5));
-        cache.insert("miss".to_owned(), 404, &reply(5));
+        cache.insert("hit".to_owned(), 200, &reply(5), &HttpMemory::fixed(1 << 30));
+        cache.insert("miss".to_owned(), 404, &reply(5), &HttpMemory::fixed(1 << 30));
         assert!(
             cache
                 .get(topic(1), "hit", &|it| it == Permission::Describe("orders"))
@@ -162,10 +171,13 @@ mod tests {
 
     #[test]
     fn the_entries_stay_within_the_budget() {
-        let mut cache = Cache::default();
-        for query in 0..40 {
-            cache.insert(query.to_string(), 200, &reply(0));
-            assert!((1..32).contains(&cache.entries.len()));
+        for (memory_bytes, entries) in [(1 << 30, 1..32), (64 << 20, 1..4), (8 << 20, 0..1)] {
+            let (mut cache, memory) = (Cache::default(), HttpMemory::fixed(memory_bytes));
+            for query in 0..40 {
+                cache.insert(query.to_string(), 200, &reply(0), &memory);
+                assert!(entries.contains(&cache.entries.len()));
+                assert_eq!(memory.used_bytes(Purpose::Kept) >> 20, cache.entries.len());
+            }
         }
     }
 }

@@ -85,7 +85,7 @@ impl Registry {
             if cache.advance(topic, &reply)
                 && let Some(target) = target
             {
-                cache.insert(target, status, &reply);
+                cache.insert(target, status, &reply, &self.memory());
             }
         }
         Answer {

@@ -5,32 +5,23 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use access::Principal;
-use axum::body::{Body, HttpBody as _};
+use axum::Router;
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN, USER_AGENT, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::Response;
-use axum::{BoxError, Router};
-use bytes::Bytes;
-use futures::StreamExt as _;
-use http_server::{CertifiedUser, HttpListener, Peer, is_fixed_host, read_body};
+use http_server::{CertifiedUser, HttpListener, Peer, Refusal, is_fixed_host, read_body};
 use logging::RepeatedWarnings;
 use login::{Images, SecuredListener};
 use rpc::proto::RegistryRequest;
-use subjects::{ANSWER_BYTES_MAX, BODY_BYTES_MAX, Client};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use subjects::{BODY_BYTES_MAX, Client};
 use tokio::time::Instant;
 
 use crate::permissions::restricted;
 use crate::{Answer, Registry};
-
-/// The large bodies of all requests and responses in progress. A small node gives them a sixteenth of its memory,
-/// but enough for the largest answer.
-const BUDGET_BYTES: usize = 256 << 20;
-/// A body up to this size needs no budget, so large ones can't keep ordinary requests out.
-const SMALL_BYTES: usize = 64 << 10;
 
 struct Entrance {
     registry: Arc<Registry>,
@@ -39,20 +30,7 @@ struct Entrance {
     /// Whether the port has no protection but its loopback address.
     relies_on_loopback: bool,
     images: Images,
-    budget: Arc<Semaphore>,
     denials: RepeatedWarnings<1>,
-}
-
-/// A body, which holds its part of the budget until it is dropped.
-struct Budgeted {
-    body: Bytes,
-    _room: OwnedSemaphorePermit,
-}
-
-impl AsRef<[u8]> for Budgeted {
-    fn as_ref(&self) -> &[u8] {
-        &self.body
-    }
 }
 
 /// One of the registry's ports.
@@ -64,18 +42,14 @@ pub struct Port {
     pub secured: Option<Arc<SecuredListener>>,
 }
 
-/// Serves the registry until the runtime ends. The ports share one memory budget.
+/// Serves the registry until the runtime ends.
 pub fn serve(registry: &Arc<Registry>, ports: impl Iterator<Item = Port>, images: &Images) {
-    let share = usize::try_from(registry.config.memory.limit_bytes() / 16).unwrap_or(usize::MAX);
-    let budget_bytes = share.clamp(ANSWER_BYTES_MAX + BODY_BYTES_MAX, BUDGET_BYTES);
-    let budget = Arc::new(Semaphore::new(budget_bytes));
     for Port { listener, secured } in ports {
         let entrance = Entrance {
             registry: Arc::clone(registry),
             relies_on_loopback: secured.is_none() && listener.socket.local_addr().is_ok_and(|it| it.ip().is_loopback()),
             users: secured.filter(|it| it.has_sasl()),
             images: Arc::clone(images),
-            budget: Arc::clone(&budget),
             denials: RepeatedWarnings::default(),
         };
         tokio::spawn(listener.serve(Router::new().fallback(handle).with_state(Arc::new(entrance))));
@@ -111,7 +85,8 @@ impl Entrance {
             let advice = "in a browser, use localhost or an IP address, or add this host name to klamm.console.hosts";
             return Err(Answer::error(403, advice));
         }
-        let body = self.read(body).await?;
+        let memory = self.registry.memory();
+        let body = read_body(body, BODY_BYTES_MAX, &memory).await?;
         let method = if head.method == Method::HEAD {
             "GET"
         } else {
@@ -130,7 +105,7 @@ impl Entrance {
             let (user, path) = (principal.name.as_str(), format!("{:.300}", head.uri.path()));
             tracing::info!(user, %host, method, path, "the schema registry denied a request");
         }
-        let body = self.budgeted(body)?;
+        let body = memory.hold(body).map_err(Refusal::from)?;
         Ok(Answer { status, body })
     }
 
@@ -166,41 +141,6 @@ impl Entrance {
         };
         Some((principal, host))
     }
-
-    /// Charges the bytes as they arrive, so a client that only announces a body takes no room.
-    async fn read(&self, body: Body) -> Result<Bytes, Answer> {
-        if body.is_end_stream() {
-            return Ok(Bytes::new());
-        }
-        let (budget, mut room, mut bytes) = (Arc::clone(&self.budget), room_for(&self.budget, 0).ok_or_else(full)?, 0);
-        let charged = body.into_data_stream().map(move |chunk| -> Result<Bytes, BoxError> {
-            let chunk = chunk?;
-            bytes += chunk.len();
-            let more = room_for(&budget, bytes - room.num_permits()).ok_or("no room")?;
-            room.merge(more);
-            Ok(chunk)
-        });
-        let read = read_body(Body::from_stream(charged), BODY_BYTES_MAX).await;
-        self.budgeted(read.map_err(|status| {
-            let message =
-                format!("the request's body is incomplete, or exceeds {BODY_BYTES_MAX} bytes or the free buffers");
-            Answer::error(status.as_u16().into(), &message)
-        })?)
-    }
-
-    fn budgeted(&self, body: Bytes) -> Result<Bytes, Answer> {
-        let _room = room_for(&self.budget, body.len()).ok_or_else(full)?;
-        Ok(Bytes::from_owner(Budgeted { body, _room }))
-    }
-}
-
-fn room_for(budget: &Arc<Semaphore>, bytes: usize) -> Option<OwnedSemaphorePermit> {
-    let needed = u32::try_from(bytes.saturating_sub(SMALL_BYTES)).ok()?;
-    Arc::clone(budget).try_acquire_many_owned(needed).ok()
-}
-
-fn full() -> Answer {
-    Answer::error(429, "too many large requests or responses are in progress; retry later")
 }
 
 /// A browser lets any page post to 127.0.0.1, but names that page's origin.

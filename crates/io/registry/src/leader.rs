@@ -4,17 +4,18 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_server::{Purpose, Refusal, Room};
 use metadata::schemas::awaits_schemas;
 use rpc::proto::{RegistryRequest, SchemaReply};
 use subjects::{Context, Permission, ReadOnly, Record, Request};
 use tokio::time::Instant;
 use types::ErrorCode;
 
-use crate::Registry;
 use crate::cache::is_lookup_by_id;
 use crate::ids::{missing_gap, store};
 use crate::permissions::permissions;
 use crate::shard::{Shard, Snapshot};
+use crate::{Answer, Registry};
 
 /// How long one request may parse and compare schemas.
 const DECISION_TIME: Duration = Duration::from_secs(5);
@@ -72,9 +73,38 @@ impl Registry {
         Ok(decided.reply)
     }
 
-    /// Runs the rules. Only a quick request stays on the threads that serve records (SCH-4).
+    /// Runs the rules, and again if they have lacked memory. The reply's body keeps its room.
     pub(crate) async fn decide(
         &self,
+        snapshot: Arc<Snapshot>,
+        request: &RegistryRequest,
+        read_only: Option<ReadOnly>,
+    ) -> Result<Decided, ErrorCode> {
+        let room = self.memory().room(Purpose::Work);
+        loop {
+            let mut decided = self
+                .decide_in(room.clone(), Arc::clone(&snapshot), request, read_only)
+                .await?;
+            let records = decided.records.iter().flat_map(|record| &record.value);
+            let bytes = decided.reply.body.len() + records.map(|value| value.len()).sum::<usize>();
+            if room.refused_bytes() == 0 && room.try_grow(bytes) {
+                room.set(bytes);
+                decided.reply.body = room.attach(decided.reply.body);
+                return Ok(decided);
+            }
+            (decided.records, decided.reply.body, decided.registered_id) = Default::default();
+            if let Err(shortage) = room.wait_for_refused().await {
+                let Answer { status, body } = Refusal::from(shortage).into();
+                (decided.reply.status, decided.reply.body) = (status.into(), body);
+                return Ok(decided);
+            }
+        }
+    }
+
+    /// Only a quick request stays on the threads that serve records (SCH-4).
+    async fn decide_in(
+        &self,
+        room: Room,
         snapshot: Arc<Snapshot>,
         request: &RegistryRequest,
         read_only: Option<ReadOnly>,
@@ -90,6 +120,7 @@ impl Registry {
                 &request,
                 read_only,
                 memory_bytes,
+                &room,
                 image.cluster_id().map_or("", |id| &id.0),
                 &permissions(image.acls(), request.user.as_ref()),
             )
@@ -122,6 +153,7 @@ fn decide(
     request: &RegistryRequest,
     read_only: Option<ReadOnly>,
     memory_bytes: usize,
+    room: &Room,
     cluster_id: &str,
     permits: &dyn Fn(Permission<'_>) -> bool,
 ) -> Decided {
@@ -141,6 +173,7 @@ fn decide(
         read_only,
         is_overdue: &|| began.elapsed() > DECISION_TIME,
         memory_bytes,
+        may_hold: &|bytes| room.try_grow(bytes),
         cluster_id,
     };
     let decision = subjects::decide(&snapshot.state, parts(request), context);

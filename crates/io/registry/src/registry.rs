@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use config::ServerConfig;
+use config::{MemoryShare, ServerConfig};
 use coordinators::{GroupCoordinator, LeaderCalls};
+use http_server::HttpMemory;
 use logging::RepeatedWarnings;
 use metadata::schemas::has_registry;
 use metadata::{ImageDelta, MetadataImage};
@@ -35,6 +36,7 @@ pub struct Registry {
     pub(crate) warnings: RepeatedWarnings,
     pub(crate) requests: AtomicU64,
     pub(crate) failed_requests: AtomicU64,
+    memory: Mutex<HttpMemory>,
     shard: Mutex<Option<Arc<Shard>>>,
 }
 
@@ -61,7 +63,9 @@ impl Registry {
         groups: &Arc<GroupCoordinator>,
         calls: LeaderCalls<SchemaCall>,
     ) -> Arc<Self> {
+        let node = Arc::clone(config);
         Arc::new(Self {
+            memory: Mutex::new(HttpMemory::of_node(move || node.memory.bytes_for(MemoryShare::Http))),
             config: Arc::clone(config),
             replicas: Arc::clone(replicas),
             controllers: Arc::clone(controllers),
@@ -86,6 +90,15 @@ impl Registry {
             subjects: latest.as_ref().map_or(0, |it| it.state.subject_count()),
             schemas: latest.as_ref().map_or(0, |it| it.state.schema_count()),
         }
+    }
+
+    /// From now on, the registry's work comes out of the memory that the node's other HTTP ports use.
+    pub fn share_memory(&self, memory: HttpMemory) {
+        *self.memory.lock() = memory;
+    }
+
+    pub(crate) fn memory(&self) -> HttpMemory {
+        self.memory.lock().clone()
     }
 
     pub(crate) fn image(&self) -> Arc<MetadataImage> {

@@ -7,6 +7,7 @@ use std::time::{Instant, SystemTime};
 use broker::{BrokerContext, BrokerScraper};
 use config::ServerConfig;
 use controller::Controller;
+use http_server::Room;
 use login::LoginMetrics;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
@@ -39,6 +40,7 @@ impl NodeMetrics {
     }
 
     /// Collects all metrics and encodes them as OpenMetrics text. Call it on a thread of the runtime's blocking pool.
+    /// It fails if `room` can't grow with the text.
     pub(crate) fn scrape(
         &mut self,
         config: &ServerConfig,
@@ -46,6 +48,7 @@ impl NodeMetrics {
         controller: Option<&Arc<Controller>>,
         is_cpu_scarce: bool,
         options: ScrapeOptions,
+        room: &Room,
     ) -> Result<String, fmt::Error> {
         let mut registry = Registry::default();
         self.logins.register(&mut registry);
@@ -91,8 +94,28 @@ impl NodeMetrics {
             earlier: self.baselines.advance(&now),
             now,
         }));
-        let mut text = String::new();
-        encode(&mut text, &registry).map(|()| text)
+        let mut text = Text {
+            text: String::new(),
+            room,
+        };
+        encode(&mut text, &registry).map(|()| text.text)
+    }
+}
+
+/// A text whose room has twice its size: first for the figures that it is made from, and then for its conversion.
+struct Text<'a> {
+    text: String,
+    room: &'a Room,
+}
+
+impl fmt::Write for Text<'_> {
+    fn write_str(&mut self, more: &str) -> fmt::Result {
+        const STEP_BYTES: usize = 16 << 10;
+        let bytes = (2 * (self.text.len() + more.len())).next_multiple_of(STEP_BYTES);
+        self.room
+            .try_grow(bytes)
+            .then(|| self.text.push_str(more))
+            .ok_or(fmt::Error)
     }
 }
 

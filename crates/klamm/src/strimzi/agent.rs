@@ -58,6 +58,7 @@ impl AgentPorts {
             client_auth: ClientAuth::Required,
             ..stores
         });
+        let memory = health.memory.clone();
         let agent = Arc::new(Agent {
             health,
             is_broker: config.roles.broker,
@@ -81,6 +82,7 @@ impl AgentPorts {
                 budget: SocketBudget::new(CONNECTIONS, CONNECTIONS),
                 tls,
                 reuse: Reuse::Never,
+                memory: memory.clone(),
             };
             tokio::spawn(listener.serve(app.clone()));
         }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use config::topic_schema::{SchemaSettings, SideCheck, SubjectStrategy};
 use records::RecordView;
-use schema::Schema;
-use schema::framing::SchemaId;
+use schema::framing::{Payload, SchemaId};
+use schema::{Misfit, Schema};
 
 use crate::named_ids::{Framed, IDS_MAX, Side};
 
@@ -26,6 +26,9 @@ pub trait Registered: Debug + Send + Sync {
 
     /// The parsed schema. Another registry may have stored one that doesn't parse.
     fn schema(&self) -> Option<&dyn Schema>;
+
+    /// Checks a record by the schema. `None` without a parsed schema, or while there is no memory for the check.
+    fn check(&self, payload: Payload<'_>) -> Option<Result<(), Misfit>>;
 }
 
 /// What the registry has under an id, or why that is unknown.
@@ -194,11 +197,8 @@ impl Inspection {
                 ));
             }
         };
-        let schema = || {
-            registered
-                .schema()
-                .ok_or_else(|| unchecked("it doesn't parse, or exceeds the broker's memory for schemas"))
-        };
+        let unusable = || unchecked("it doesn't parse, or exceeds the memory for schemas (klamm.memory.limit.bytes)");
+        let schema = || registered.schema().ok_or_else(unusable);
         let of_record = |prefix: &str| {
             schema().map(|schema| {
                 let mut subjects = schema
@@ -217,7 +217,7 @@ impl Inspection {
         };
         let subject = subject.ok_or_else(|| outside(Reason::WrongSubject, "schema"))?;
         if check.reads_content
-            && let Err(misfit) = schema()?.check(payload)
+            && let Err(misfit) = registered.check(payload).ok_or_else(unusable)?
         {
             return Err(fault(
                 Reason::Content,

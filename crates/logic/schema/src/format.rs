@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::limits::{IMPORT_BYTES_MAX, IMPORTS_MAX, SCHEMA_BYTES_MAX};
+use crate::memory::{MayHold, parsed_bytes};
 use crate::{InvalidSchema, Schema};
 
 /// The language of a schema.
@@ -94,6 +95,17 @@ pub fn parse(
     imports: &[Import<'_>],
     origin: Origin,
 ) -> Result<Arc<dyn Schema>, InvalidSchema> {
+    parse_within(format, text, imports, origin, &|_| true)
+}
+
+/// Like [`parse`], but fails when `may_hold` refuses. After a success, its last question was for what the schema holds.
+pub fn parse_within(
+    format: Format,
+    text: &str,
+    imports: &[Import<'_>],
+    origin: Origin,
+    may_hold: MayHold<'_>,
+) -> Result<Arc<dyn Schema>, InvalidSchema> {
     let bytes_max = if origin != Origin::Stored {
         SCHEMA_BYTES_MAX
     } else {
@@ -111,11 +123,22 @@ pub fn parse(
             )));
         }
     }
+    let texts = imports.iter().map(|import| import.text).chain([text]);
+    let for_texts: usize = texts.map(|text| parsed_bytes(format, text)).sum();
+    let need = |extra_bytes: usize| match for_texts + extra_bytes {
+        bytes if may_hold(bytes) => Ok(()),
+        bytes => Err(InvalidSchema(format!(
+            "parsing the schema needs {bytes} bytes of memory; raise the memory limit"
+        ))),
+    };
+    need(0)?;
     match format {
         Format::Avro => Ok(Arc::new(crate::avro::Avro::parse(text, imports, origin)?)),
 
         Format::Protobuf => Ok(Arc::new(crate::protobuf::Protobuf::parse(text, imports, origin)?)),
 
-        Format::Json => Ok(Arc::new(crate::json_schema::JsonSchema::parse(text, imports, origin)?)),
+        Format::Json => Ok(Arc::new(crate::json_schema::JsonSchema::parse_within(
+            text, imports, origin, &need,
+        )?)),
     }
 }

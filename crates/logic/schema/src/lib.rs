@@ -14,9 +14,10 @@ pub mod framing;
 mod json_schema;
 mod json_tree;
 pub mod limits;
+pub mod memory;
 mod protobuf;
 mod schema;
 
 pub use findings::{Finding, InvalidSchema, Misfit, Verdict};
-pub use format::{Format, Import, Origin, parse};
+pub use format::{Format, Import, Origin, parse, parse_within};
 pub use schema::{MapEntries, Numbered, Schema};

@@ -28,8 +28,8 @@ pub trait Schema: Any + Debug + Send + Sync {
         None
     }
 
-    /// About how much memory it holds that the length of its texts doesn't show, such as compiled patterns.
-    fn extra_bytes(&self) -> usize {
+    /// About how much memory [`Schema::check`] takes for this record.
+    fn check_bytes(&self, _payload: Payload<'_>) -> usize {
         0
     }
 
@@ -54,7 +54,12 @@ pub trait Schema: Any + Debug + Send + Sync {
     fn check(&self, payload: Payload<'_>) -> Result<(), Misfit>;
 
     /// The record as plain, compact JSON.
-    fn decode(&self, payload: Payload<'_>) -> Result<String, Misfit>;
+    fn decode(&self, payload: Payload<'_>) -> Result<String, Misfit> {
+        self.decode_within(payload, crate::limits::DECODED_BYTES_MAX)
+    }
+
+    /// The same, unless the JSON exceeds `bytes_max`.
+    fn decode_within(&self, payload: Payload<'_>, bytes_max: usize) -> Result<String, Misfit>;
 
     /// Turns plain JSON into the bytes that follow the id. `message` names a Protobuf message other than the first.
     fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Misfit>;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 pub use client::metadata_request;
-use client::{ApiRange, Call, Reply, Router};
+use client::{Admits, ApiRange, Call, Reply, Router};
 use futures::future::{BoxFuture, join_all};
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataResponse};
 use wire::protocol::Request;
@@ -127,8 +127,19 @@ impl Brokers {
         request: &R,
         version_max: i16,
     ) -> Result<R::Response> {
-        let reply = self.send(Some(broker), Call::new(request, version_max), self.timeout());
-        Ok(reply.await?.decode::<R>()?)
+        self.call_admitting(broker, request, version_max, None).await
+    }
+
+    /// The same for a caller that reserves memory for the response.
+    pub async fn call_admitting<R: Request + Sync>(
+        &mut self,
+        broker: i32,
+        request: &R,
+        version_max: i16,
+        admits: Option<Admits<'_>>,
+    ) -> Result<R::Response> {
+        let call = Call::new(request, version_max).admitting(admits);
+        Ok(self.send(Some(broker), call, self.timeout()).await?.decode::<R>()?)
     }
 
     /// Sends one request to each of these brokers, all at the same time.

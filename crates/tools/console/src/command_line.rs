@@ -48,7 +48,11 @@ mod tests {
         let login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=a\nsasl.password=secret";
         let connection = Connection::to("node:1".to_owned(), Duration::from_secs(1));
         let connection = connection.with_security(&config::Properties::parse(login)).unwrap();
-        let viewer = Viewer::new(connection, None, crate::shares::Shares::new(2).whole());
+        let viewer = Viewer::new(
+            connection,
+            None,
+            crate::shares::Shares::new(2, http_server::HttpMemory::fixed(1 << 30)).whole(),
+        );
         let line = CommandLine::new(&viewer, ["topic", "list"]).to_string();
         assert_eq!(line, "klamm topic list -b node:1 --command-config client.properties");
         let message = VIEWER.sync_scope(viewer, || crate::ui::format::prose("see `klamm topic list`"));

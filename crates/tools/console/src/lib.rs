@@ -1,6 +1,6 @@
 //! The console: pages about any Kafka cluster, rendered on the server.
 //!
-//! * `server`, `console_command`: the listener, sign-in, and each tab's event stream. `shares`: the limits.
+//! * `server`, `console_command`: the listener, sign-in, and each tab's event stream. `shares`, `outbox`: the limits.
 //! * `viewer`, `pool`, `recent`, `sampler`: what the tabs of one user share. The sampler polls while a tab is open.
 //! * `pages`, `messages`: the pages. `changes`, `command_line`: the dialogs. `audit`: their log lines.
 //! * `ui`, `url`, `visit`, `rights`, `problem`: the parts from which both are made.
@@ -12,6 +12,7 @@ mod changes;
 mod command_line;
 mod console_command;
 mod messages;
+mod outbox;
 mod pages;
 mod pool;
 mod problem;

@@ -58,6 +58,12 @@ impl std::fmt::Display for Problem {
     }
 }
 
+impl From<http_server::Shortage> for Problem {
+    fn from(shortage: http_server::Shortage) -> Self {
+        Self::Failed(shortage.to_string())
+    }
+}
+
 impl From<anyhow::Error> for Problem {
     fn from(error: anyhow::Error) -> Self {
         let text = admin::explain::causes(&error);

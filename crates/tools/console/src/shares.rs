@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
+use http_server::HttpMemory;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -21,7 +22,7 @@ pub(crate) enum Work {
     Stream,
     /// A form of up to 4 MiB, and its change.
     Change,
-    /// A search keeps a thread busy, and holds about 16 MB.
+    /// A search keeps a thread busy.
     Search,
     /// A thread with one decompressed batch. It may wait for a schema registry.
     Scan,
@@ -69,6 +70,7 @@ type Places = [Arc<Semaphore>; Work::ALL.len()];
 #[derive(Debug)]
 pub(crate) struct Shares {
     connections: usize,
+    pub(crate) memory: HttpMemory,
     all: Places,
     /// By the user's name. Tokens without a subject count as one user.
     users: Mutex<HashMap<Option<String>, Weak<Share>>>,
@@ -77,6 +79,8 @@ pub(crate) struct Shares {
 /// The places that one user may take.
 #[derive(Debug)]
 pub(crate) struct Share {
+    /// All users have one memory. The places limit how much of it one user can ask for.
+    pub(crate) memory: HttpMemory,
     all: Places,
     own: Places,
 }
@@ -94,8 +98,9 @@ fn places(count: impl Fn(Work) -> usize) -> Places {
 
 impl Shares {
     /// The places of a console that accepts so many connections.
-    pub(crate) fn new(connections: usize) -> Self {
+    pub(crate) fn new(connections: usize, memory: HttpMemory) -> Self {
         Self {
+            memory,
             connections,
             all: places(|work| work.limit(connections).all),
             users: Mutex::default(),
@@ -119,8 +124,8 @@ impl Shares {
     }
 
     fn share(&self, own: Places) -> Arc<Share> {
-        let all = self.all.clone();
-        Arc::new(Share { all, own })
+        let (memory, all) = (self.memory.clone(), self.all.clone());
+        Arc::new(Share { memory, all, own })
     }
 }
 
@@ -168,7 +173,7 @@ mod tests {
     #[test]
     fn a_user_who_asks_for_everything_leaves_as_much_for_the_next() {
         for (connections, work) in Work::ALL.into_iter().flat_map(|work| [(24, work), (256, work)]) {
-            let shares = Shares::new(connections);
+            let shares = Shares::new(connections, HttpMemory::fixed(0));
             // Each place is taken after a new sign-in.
             let exhaust = |user: &str| Vec::from_iter(from_fn(|| shares.of(Some(user)).try_take(work)).take(1000));
             let held = exhaust("ann");
@@ -184,7 +189,7 @@ mod tests {
 
     #[test]
     fn all_users_together_stay_within_the_limit() {
-        let shares = Shares::new(256);
+        let shares = Shares::new(256, HttpMemory::fixed(0));
         let searches = ["a", "b", "c"].map(|user| shares.of(Some(user)).try_take(Work::Search));
         assert_eq!(searches.map(|place| place.is_some()), [true, true, false]);
         let whole = shares.whole();

@@ -17,6 +17,8 @@ use crate::shares::Share;
 
 /// How long schemas are kept for decoding. A cluster that is created anew gives the same ids to other schemas.
 const DECODER_AGE: Duration = Duration::from_secs(60);
+/// A user's schemas take one part in this many of the console's memory. A decoded value then fits into a scanner's room.
+const SCHEMAS_PART: usize = 8;
 
 /// The connections, samples and recent answers of one principal.
 #[derive(Debug)]
@@ -39,9 +41,9 @@ impl Viewer {
     /// Creates a viewer. It sends no request until a page asks for something.
     pub(crate) fn new(connection: Connection, user: Option<String>, share: Arc<Share>) -> Arc<Self> {
         Arc::new(Self {
-            sampler: Sampler::new(connection.clone()),
+            sampler: Sampler::new(connection.clone(), &share.memory),
             pool: Pool::new(connection.clone()),
-            registry: Registry::of(&connection),
+            registry: Registry::of(&connection).within(share.memory.size_bytes() / SCHEMAS_PART),
             recent: Recent::default(),
             connection,
             user,
@@ -72,8 +74,9 @@ impl Viewer {
 
     /// The decoder for records with a schema.
     pub(crate) async fn decoder(&self) -> Answer<Arc<Decoder>> {
-        self.recent("decoder", DECODER_AGE, async { Ok(Decoder::new(&self.connection)) })
-            .await
+        let decoder =
+            async { Ok(Decoder::new(&self.connection).within(self.share.memory.size_bytes() / SCHEMAS_PART)) };
+        self.recent("decoder", DECODER_AGE, decoder).await
     }
 
     /// Logs in on a new connection, to learn whether the credentials still hold.

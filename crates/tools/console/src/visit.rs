@@ -30,7 +30,11 @@ impl Visit {
         let connection = admin::connection::Connection::to("127.0.0.1:1".to_owned(), timeout);
         Self {
             url: Url::parse(url),
-            viewer: Viewer::new(connection, None, crate::shares::Shares::new(2).whole()),
+            viewer: Viewer::new(
+                connection,
+                None,
+                crate::shares::Shares::new(2, http_server::HttpMemory::fixed(1 << 30)).whole(),
+            ),
             address: IpAddr::from([127, 0, 0, 1]),
             may_write: true,
             rights: Rights::default(),

@@ -35,6 +35,10 @@ pub enum MemoryShare {
     Downloads,
     /// The pieces on their way to the bucket.
     Uploads,
+    /// The work of the console, the schema registry and the metrics port.
+    Http,
+    /// The schemas by which produced records are checked.
+    Schemas,
 }
 
 /// The memory that a node may use.
@@ -78,6 +82,8 @@ impl MemoryConfig {
             MemoryShare::Queues => part(64, 64),
             MemoryShare::Downloads => part(16, 128),
             MemoryShare::Uploads => part(16, 320),
+            MemoryShare::Http => part(8, 1024),
+            MemoryShare::Schemas => part(16, 256),
         }
     }
 

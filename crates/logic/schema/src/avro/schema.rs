@@ -72,8 +72,8 @@ impl Schema for Avro {
         reader::read(&self.types, self.root, payload.bytes, ()).map_err(|misfit| *misfit)
     }
 
-    fn decode(&self, payload: Payload<'_>) -> Result<String, Misfit> {
-        let json = reader::read(&self.types, self.root, payload.bytes, JsonText::default());
+    fn decode_within(&self, payload: Payload<'_>, bytes_max: usize) -> Result<String, Misfit> {
+        let json = reader::read(&self.types, self.root, payload.bytes, JsonText::within(bytes_max));
         json.map(JsonText::finish).map_err(|misfit| *misfit)
     }
 

@@ -4,19 +4,25 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::Serialize;
 
 use super::reader::{Fit, Output, Token, misfit};
-use crate::limits::DECODED_BYTES_MAX;
 
-#[derive(Default)]
-pub(super) struct JsonText(Vec<u8>);
+pub(super) struct JsonText {
+    text: Vec<u8>,
+    bytes_max: usize,
+}
 
 impl JsonText {
+    pub(super) fn within(bytes_max: usize) -> Self {
+        let text = Vec::new();
+        Self { text, bytes_max }
+    }
+
     pub(super) fn finish(self) -> String {
-        String::from_utf8(self.0).unwrap_or_default()
+        String::from_utf8(self.text).unwrap_or_default()
     }
 
     fn write(&mut self, value: impl Serialize) {
         // Writing to memory doesn't fail.
-        let _ = serde_json::to_writer(&mut self.0, &value);
+        let _ = serde_json::to_writer(&mut self.text, &value);
     }
 
     fn write_float(&mut self, value: impl Serialize + Into<f64> + Copy) {
@@ -31,11 +37,11 @@ impl JsonText {
 
 impl Output for JsonText {
     fn put(&mut self, token: Token<'_>) -> Fit {
-        if !matches!(self.0.last(), None | Some(b'{' | b'[' | b':')) && !matches!(token, Token::Literal("}" | "]")) {
-            self.0.push(b',');
+        if !matches!(self.text.last(), None | Some(b'{' | b'[' | b':')) && !matches!(token, Token::Literal("}" | "]")) {
+            self.text.push(b',');
         }
         match token {
-            Token::Literal(text) => self.0.extend_from_slice(text.as_bytes()),
+            Token::Literal(text) => self.text.extend_from_slice(text.as_bytes()),
             Token::Integer(value, of) => match of.logical.and_then(|logical| logical.show_integer(value)) {
                 Some(text) => self.write(text),
                 None => self.write(value),
@@ -52,11 +58,12 @@ impl Output for JsonText {
             Token::Branch(of) => self.write(of.to_string()),
         }
         if matches!(token, Token::Key(_) | Token::Branch(_)) {
-            self.0.push(b':');
+            self.text.push(b':');
         }
-        if self.0.len() > DECODED_BYTES_MAX {
+        if self.text.len() > self.bytes_max {
             return Err(misfit(format!(
-                "the JSON exceeds the limit of {DECODED_BYTES_MAX} bytes"
+                "the JSON exceeds the limit of {} bytes",
+                self.bytes_max
             )));
         }
         Ok(())

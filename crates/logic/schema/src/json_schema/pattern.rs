@@ -78,7 +78,7 @@ impl Part {
         let config = NFA::config()
             .utf8(false)
             .which_captures(WhichCaptures::None)
-            .nfa_size_limit(Some(AUTOMATON_BYTES_MAX));
+            .nfa_size_limit(Some(AUTOMATON_BYTES_MAX.min(work.steps_max.saturating_mul(STEP_BYTES))));
         let automaton = NFA::compiler().configure(config).build_from_hir(term);
         let bytes = automaton.as_ref().map_or(AUTOMATON_BYTES_MAX, NFA::memory_usage);
         work.spend(1000 + bytes / STEP_BYTES).map_err(Unparsed::Limit)?;

@@ -32,6 +32,7 @@ pub(super) enum Stop {
 
 /// What one call may still do.
 pub(super) struct Work {
+    pub(super) steps_max: usize,
     pub(super) steps_left: usize,
     /// The steps that patterns must leave, so that a check can finish without them.
     reserve: usize,
@@ -41,6 +42,7 @@ pub(super) struct Work {
 impl Work {
     pub(super) fn new(steps: usize) -> Self {
         Self {
+            steps_max: steps,
             steps_left: steps,
             reserve: steps / 10,
             nesting: 0,

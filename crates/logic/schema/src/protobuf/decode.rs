@@ -13,15 +13,16 @@ use serde::Serialize;
 use super::layout::{Field, Layout, Layouts};
 use super::wire::{Walk, misfit, take};
 use crate::Misfit;
-use crate::limits::{DECODED_BYTES_MAX, DEPTH_MAX};
+use crate::limits::DEPTH_MAX;
 
 /// The bytes of each occurrence of each field.
 type Values<'a> = BTreeMap<u32, Vec<&'a [u8]>>;
 
-pub(super) fn to_json(layouts: &Layouts, layout: &Layout, bytes: &[u8]) -> Result<String, Misfit> {
+pub(super) fn to_json(layouts: &Layouts, layout: &Layout, bytes: &[u8], bytes_max: usize) -> Result<String, Misfit> {
     let mut writer = Writer {
         layouts,
         out: String::new(),
+        bytes_max,
     };
     writer.message(layout, &[bytes], 0)?;
     Ok(writer.out)
@@ -51,6 +52,7 @@ impl Form {
 struct Writer<'l> {
     layouts: &'l Layouts,
     out: String,
+    bytes_max: usize,
 }
 
 impl Writer<'_> {
@@ -181,9 +183,10 @@ impl Writer<'_> {
     }
 
     fn write(&mut self, text: &str) -> Result<(), Misfit> {
-        if self.out.len() + text.len() > DECODED_BYTES_MAX {
+        if self.out.len() + text.len() > self.bytes_max {
             return Err(misfit(format!(
-                "the record's JSON exceeds the limit of {DECODED_BYTES_MAX} bytes"
+                "the record's JSON exceeds the limit of {} bytes",
+                self.bytes_max
             )));
         }
         self.out.push_str(text);

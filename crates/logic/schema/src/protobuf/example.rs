@@ -15,7 +15,9 @@ pub(super) fn message(layouts: &Layouts, layout: &Layout, trail: &mut Trail) -> 
     trail.within(layouts.place_of(name)?, |trail| {
         // The well-known types have their own forms in JSON. An `Any` needs a type that only the user knows.
         if let Some(known) = name.strip_prefix("google.protobuf.") {
-            let empty = decode::to_json(layouts, layout, &[]).ok().filter(|_| known != "Any")?;
+            let empty = decode::to_json(layouts, layout, &[], usize::MAX)
+                .ok()
+                .filter(|_| known != "Any")?;
             return Json::parse(empty.as_bytes()).ok();
         }
         let (mut members, mut oneofs) = (Vec::new(), BTreeSet::new());

@@ -155,7 +155,7 @@ impl Schema for Protobuf {
             })
     }
 
-    fn decode(&self, payload: Payload<'_>) -> Result<String, Misfit> {
+    fn decode_within(&self, payload: Payload<'_>, bytes_max: usize) -> Result<String, Misfit> {
         let (message, bytes) = self
             .indexed(payload)
             .or_else(|misfit| self.unindexed(payload).ok_or(misfit))?;
@@ -164,7 +164,7 @@ impl Schema for Protobuf {
         {
             return Err(wire::misfit(two_meanings(&message.message, rival.message.full_name())));
         }
-        decode::to_json(&self.layouts, message, bytes)
+        decode::to_json(&self.layouts, message, bytes, bytes_max)
     }
 
     fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Misfit> {

@@ -124,13 +124,13 @@ impl Call<'_> {
         match (self.parameter("format"), definition.format()) {
             (Some("serialized"), Some(Format::Protobuf)) => {
                 self.need_imports(&definition)?;
-                if let Some(serialized) = self.state.parse(&definition, Origin::Stored)?.serialized() {
+                if let Some(serialized) = self.parse(&definition, Origin::Stored)??.serialized() {
                     definition.to_mut().schema = serialized;
                 }
             }
             (Some("resolved"), Some(Format::Avro)) if !definition.references.is_empty() => {
                 self.need_imports(&definition)?;
-                let whole = self.state.parse(&definition, Origin::Stored)?.resolved(false);
+                let whole = self.parse(&definition, Origin::Stored)??.resolved(false);
                 definition.to_mut().schema =
                     whole.ok_or(Refusal::Unsupported("format=resolved for a schema of this size"))?;
             }
@@ -145,11 +145,11 @@ impl Call<'_> {
             self.count("offset")?.unwrap_or(0),
             self.count("limit")?.unwrap_or(usize::MAX),
         );
-        let mut body = "[".to_owned();
-        for (at, item) in items.into_iter().skip(offset).take(limit).enumerate() {
-            body.push_str(if at == 0 { "" } else { "," });
-            body.push_str(&to_json(&item));
-            if body.len() >= ANSWER_BYTES_MAX {
+        let (mut listed, mut bytes) = (Vec::new(), "[]".len());
+        for item in items.into_iter().skip(offset).take(limit) {
+            bytes += to_json(&item).len() + ",".len();
+            listed.push(item);
+            if bytes >= ANSWER_BYTES_MAX {
                 return Err(Refusal::TooLarge {
                     what: "The list",
                     limit: ANSWER_BYTES_MAX,
@@ -157,6 +157,11 @@ impl Call<'_> {
                 });
             }
         }
-        Ok(Answer::text(body + "]"))
+        // The list is measured first, so that it takes its memory only once.
+        self.need_memory(bytes)?;
+        let mut body = Vec::with_capacity(bytes);
+        // Writing to memory doesn't fail.
+        let _ = serde_json::to_writer(&mut body, &listed);
+        Ok(Answer::text(String::from_utf8(body).unwrap_or_default()))
     }
 }

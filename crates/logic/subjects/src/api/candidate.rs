@@ -209,13 +209,11 @@ impl<'a> Call<'a> {
         if let Some(version) = with_text(&sent.schema) {
             return Ok(Match::Known(version));
         }
-        let (schema, flaw) = match self.state.parse(sent, candidate.origin) {
+        let (schema, flaw) = match self.parse(sent, candidate.origin)? {
             Ok(schema) => (schema, None),
-            Err(flaw) => (
-                self.state.parse(sent, Origin::Stored).map_err(|_| flaw.clone())?,
-                Some(flaw),
-            ),
+            Err(flaw) => (self.parse(sent, Origin::Stored)?.map_err(|_| flaw.clone())?, Some(flaw)),
         };
+        self.keep_parsed();
         if let Some(version) = with_text(&candidate.printed(&*schema)) {
             return Ok(Match::Known(version));
         }
@@ -238,7 +236,7 @@ impl<'a> Call<'a> {
             .take(SEARCHED_VERSIONS_MAX)
         {
             let own = *normalized.get_or_insert_with(|| normal_hash(&*schema));
-            if self.state.normal_hash_of(version, || self.need_time())? == Some(own) {
+            if self.state.normal_hash_of(version, || self.parse_in_time(version))? == Some(own) {
                 return Ok(Match::Known(version));
             }
         }

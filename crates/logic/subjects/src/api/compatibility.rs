@@ -136,7 +136,7 @@ impl<'a> Call<'a> {
         new: &dyn Schema,
         versions: impl Iterator<Item = &'a Version>,
     ) -> Result<Option<String>, Refusal> {
-        let numbers = |version| self.state.numbers_of(version, || self.need_time());
+        let numbers = |version| self.state.numbers_of(version, || self.parse_in_time(version));
         let mut versions = versions.take(SEARCHED_VERSIONS_MAX);
         let Some(latest) = versions.next() else {
             return Ok(None);
@@ -186,7 +186,7 @@ impl<'a> Call<'a> {
         let (level, mut warnings) = (self.level(subject), Vec::new());
         for version in versions.take(level.reach()) {
             self.need_time()?;
-            let mut report = self.compare_with(level, new, version);
+            let mut report = self.compare_with(level, new, version)?;
             if self.need_imports(&version.definition).is_err() {
                 report.warnings.clear();
                 report.breaks.truncate(1);
@@ -207,15 +207,15 @@ impl<'a> Call<'a> {
         })
     }
 
-    fn compare_with(&self, level: Level, new: &dyn Schema, version: &Version) -> Report {
+    fn compare_with(&self, level: Level, new: &dyn Schema, version: &Version) -> Result<Report, Refusal> {
         let (number, mut report) = (version.version, Report::default());
-        let old = match self.state.parse(&version.definition, Origin::Stored) {
+        let old = match self.parse(&version.definition, Origin::Stored)? {
             Ok(old) => old,
             Err(error) => {
                 report.breaks.push(format!(
                     "Version {number} can't be compared: {error}; delete it, or use the compatibility level NONE"
                 ));
-                return report;
+                return Ok(report);
             }
         };
         for (direction, reader, writer, roles) in [
@@ -240,7 +240,7 @@ impl<'a> Call<'a> {
             }
         }
         report.breaks.truncate(FINDINGS_MAX);
-        report
+        Ok(report)
     }
 
     fn verdict(&self, report: Report) -> Answer {

@@ -35,8 +35,8 @@ impl Call<'_> {
         if let Some(last) = last.filter(|last| last.definition.schema_type == sent.schema_type) {
             for origin in Origin::ALL {
                 self.need_time()?;
-                if self.state.parse(&last.definition, origin).is_ok() {
-                    let Err(new_flaw) = self.state.parse(sent, origin) else {
+                if self.parse(&last.definition, origin)?.is_ok() {
+                    let Err(new_flaw) = self.parse(sent, origin)? else {
                         return Ok(());
                     };
                     flaw = new_flaw;

@@ -75,6 +75,8 @@ pub(super) enum Refusal {
          or choose a compatibility level that isn't transitive"
     )]
     Overdue,
+    #[error("The registry has no memory for the request")]
+    NoMemory,
 }
 
 impl Refusal {
@@ -105,6 +107,7 @@ impl Refusal {
             Self::InvalidSubject => 42208,
             Self::Store(_) => 50001,
             Self::Overdue => 50002,
+            Self::NoMemory => 429,
         }
     }
 }

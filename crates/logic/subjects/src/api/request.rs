@@ -1,15 +1,21 @@
 //! A request with its circumstances, and the reading of its parameters.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::fmt;
+use std::sync::Arc;
 
 use percent_encoding::percent_decode_str;
+use schema::memory::{MayHold, json_tree_bytes};
+use schema::{InvalidSchema, Origin, Schema};
 use serde::de::DeserializeOwned;
 
 use super::permissions::Permission;
 use super::refusal::Refusal;
 use crate::State;
 use crate::limits::{BODY_BYTES_MAX, SUBJECT_BYTES_MAX};
+use crate::store::definition::Definition;
+use crate::store::versions::Version;
 
 /// An HTTP request. Its headers count only through [`crate::Client`].
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +64,8 @@ pub struct Context<'a> {
     pub is_overdue: &'a dyn Fn() -> bool,
     /// The memory that the leader can spare for all schemas and settings.
     pub memory_bytes: usize,
+    /// Whether the decision may take this much memory in all. After a refusal, the caller decides again with more.
+    pub may_hold: MayHold<'a>,
     /// The id of the Kafka cluster.
     pub cluster_id: &'a str,
 }
@@ -70,6 +78,8 @@ impl fmt::Debug for Context<'_> {
     }
 }
 
+type Parsed = Result<Arc<dyn Schema>, InvalidSchema>;
+
 /// A request that is being decided. Each file of the API adds its operations.
 pub(super) struct Call<'a> {
     pub(super) state: &'a State,
@@ -78,6 +88,10 @@ pub(super) struct Call<'a> {
     body: &'a [u8],
     /// The parameter `deleted`: soft-deleted versions count too.
     pub(super) with_deleted: bool,
+    /// The memory of the parsed body and of its schema, which stay until the end.
+    kept_bytes: Cell<usize>,
+    /// The memory of the schema that was parsed last.
+    parsed_bytes: Cell<usize>,
 }
 
 impl<'a> Call<'a> {
@@ -89,6 +103,8 @@ impl<'a> Call<'a> {
             query,
             body: request.body,
             with_deleted: false,
+            kept_bytes: Cell::new(0),
+            parsed_bytes: Cell::new(0),
         };
         call.with_deleted = call.flag("deleted") || call.flag("deletedOnly");
         call
@@ -127,6 +143,9 @@ impl<'a> Call<'a> {
                 advice: "split the schema with references",
             });
         }
+        // The text is copied into the candidate, its record and the answer.
+        self.kept_bytes.set(3 * self.body.len() + json_tree_bytes(self.body));
+        self.need_memory(0)?;
         serde_json::from_slice(self.body).map_err(|error| {
             if error.is_data() {
                 Refusal::InvalidRequest(error.to_string())
@@ -134,6 +153,34 @@ impl<'a> Call<'a> {
                 Refusal::NotJson(error)
             }
         })
+    }
+
+    /// Asks for `bytes` beside what the call keeps.
+    pub(super) fn need_memory(&self, bytes: usize) -> Result<(), Refusal> {
+        let is_granted = (self.context.may_hold)(self.kept_bytes.get() + bytes);
+        is_granted.then_some(()).ok_or(Refusal::NoMemory)
+    }
+
+    /// Parses a schema that is dropped before the next one is parsed. A lack of memory doesn't make it invalid.
+    pub(super) fn parse(&self, definition: &Definition, origin: Origin) -> Result<Parsed, Refusal> {
+        let is_granted = Cell::new(true);
+        let parsed = self.state.parse(definition, origin, &|bytes| {
+            self.parsed_bytes.set(bytes);
+            is_granted.set(self.need_memory(bytes).is_ok());
+            is_granted.get()
+        });
+        is_granted.get().then_some(parsed).ok_or(Refusal::NoMemory)
+    }
+
+    /// Notes that the schema which was parsed last stays.
+    pub(super) fn keep_parsed(&self) {
+        self.kept_bytes.update(|bytes| bytes + self.parsed_bytes.take());
+    }
+
+    /// A stored version, unless it is invalid.
+    pub(super) fn parse_in_time(&self, version: &Version) -> Result<Option<Arc<dyn Schema>>, Refusal> {
+        self.need_time()?;
+        Ok(self.parse(&version.definition, Origin::Stored)?.ok())
     }
 
     pub(super) fn need_time(&self) -> Result<(), Refusal> {

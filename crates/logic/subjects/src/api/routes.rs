@@ -2,6 +2,7 @@
 
 use schema::Format;
 use schema::framing::SchemaId;
+use schema::memory::json_tree_bytes;
 use serde::Deserialize;
 use serde_json::json;
 use uuid::Uuid;
@@ -11,7 +12,7 @@ use super::permissions::Permission;
 use super::refusal::Refusal;
 use super::request::{Call, Context, Request, subject_in, version_in};
 use crate::limits::{ADDED_BYTES_MAX, BATCH_BYTES_MAX, STORED_BYTES_MAX};
-use crate::store::record::{Change, memory_for};
+use crate::store::record::Change;
 use crate::{OTHER_REGISTRY_GROUP, Record, State};
 
 /// More than the longest path has.
@@ -183,7 +184,7 @@ fn records(call: &Call<'_>, method: &str, changes: Vec<Change>) -> Result<Vec<Re
     let added: usize = changes
         .iter()
         .flat_map(|(_, value)| value)
-        .map(|value| memory_for(value.as_bytes()))
+        .map(|value| json_tree_bytes(value.as_bytes()))
         .sum();
     let batch = call.state.batch(changes)?;
     let is_delete = method == "DELETE";
@@ -210,7 +211,7 @@ fn records(call: &Call<'_>, method: &str, changes: Vec<Change>) -> Result<Vec<Re
         return Err(Refusal::TooLarge {
             what: "The registry",
             limit,
-            advice: "delete unused subjects permanently",
+            advice: "delete unused subjects permanently, or raise klamm.memory.limit.bytes",
         });
     }
     Ok(batch.records)

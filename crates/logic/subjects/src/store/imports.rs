@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use schema::framing::SchemaId;
 use schema::limits::{IMPORT_BYTES_MAX, IMPORTS_MAX};
+use schema::memory::MayHold;
 use schema::{Format, Import, InvalidSchema, Origin, Schema};
 use uuid::Uuid;
 
@@ -29,9 +30,9 @@ pub struct Found {
 
 impl Found {
     /// Parses the schema, which can be slow.
-    pub fn parse(&self) -> Result<Arc<dyn Schema>, InvalidSchema> {
+    pub fn parse(&self, may_hold: MayHold<'_>) -> Result<Arc<dyn Schema>, InvalidSchema> {
         let imports: Vec<_> = self.imports.iter().map(|(name, text)| Import { name, text }).collect();
-        schema::parse(self.format, &self.text, &imports, Origin::Stored)
+        schema::parse_within(self.format, &self.text, &imports, Origin::Stored, may_hold)
     }
 }
 
@@ -53,7 +54,12 @@ impl State {
         })
     }
 
-    pub(crate) fn parse(&self, definition: &Definition, origin: Origin) -> Result<Arc<dyn Schema>, InvalidSchema> {
+    pub(crate) fn parse(
+        &self,
+        definition: &Definition,
+        origin: Origin,
+        may_hold: MayHold<'_>,
+    ) -> Result<Arc<dyn Schema>, InvalidSchema> {
         let format = definition
             .format()
             .ok_or_else(|| InvalidSchema("its type is unknown".to_owned()))?;
@@ -64,7 +70,7 @@ impl State {
                 text: &version.definition.schema,
             })
             .collect();
-        schema::parse(format, &definition.schema, &imports, origin)
+        schema::parse_within(format, &definition.schema, &imports, origin, may_hold)
     }
 
     /// The GUID of a new schema, and what a retired id stood for. After hard deletes, the same references can lead to

@@ -3,9 +3,9 @@
 //! The normal form depends only on the version, which never changes, and on its imports. Another writer of `_schemas`
 //! can replace an import, so a remembered hash counts only with the imports from which it was calculated.
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
-use schema::{Origin, Schema};
+use schema::Schema;
 use uuid::Uuid;
 
 use super::definition::hash;
@@ -36,11 +36,11 @@ pub(crate) fn normal_hash(schema: &dyn Schema) -> Uuid {
 }
 
 impl State {
-    /// The version's [`normal_hash`], or `None` if it is invalid. `may_parse` is asked only if the hash isn't known.
+    /// The version's [`normal_hash`], or `None` if it is invalid. `parse` is called only if the hash isn't known.
     pub(crate) fn normal_hash_of<E>(
         &self,
         version: &Version,
-        may_parse: impl FnOnce() -> Result<(), E>,
+        parse: impl FnOnce() -> Result<Option<Arc<dyn Schema>>, E>,
     ) -> Result<Option<Uuid>, E> {
         let imports = self.imports(&version.definition).into_iter();
         let imports = imports.fold(Uuid::nil(), |earlier, (name, import)| {
@@ -50,8 +50,7 @@ impl State {
         if let Some(known) = remembered.get().filter(|known| known.imports == imports) {
             return Ok(known.normalized);
         }
-        may_parse()?;
-        let schema = self.parse(&version.definition, Origin::Stored).ok();
+        let schema = parse()?;
         version.numbering.remember(schema.as_deref());
         let normalized = schema.map(|schema| normal_hash(&*schema));
         remembered.get_or_init(|| Hashes { imports, normalized });

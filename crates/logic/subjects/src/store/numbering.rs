@@ -5,9 +5,9 @@
 //! new name takes the number of a removed one, and would get that one's values from old records.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
-use schema::{Numbered, Origin, Schema};
+use schema::{Numbered, Schema};
 
 use super::definition::hash;
 use super::state::State;
@@ -102,17 +102,16 @@ impl Arrivals {
 }
 
 impl State {
-    /// The version's numbers, sorted. `may_parse` is asked only if they aren't known.
+    /// The version's numbers, sorted. `parse` is called only if they aren't known.
     pub(crate) fn numbers_of<'a, E>(
         &self,
         version: &'a Version,
-        may_parse: impl FnOnce() -> Result<(), E>,
+        parse: impl FnOnce() -> Result<Option<Arc<dyn Schema>>, E>,
     ) -> Result<&'a [Slot], E> {
         if let Some(known) = version.numbering.0.get() {
             return Ok(known);
         }
-        may_parse()?;
-        let schema = self.parse(&version.definition, Origin::Stored).ok();
+        let schema = parse()?;
         Ok(version.numbering.remember(schema.as_deref()))
     }
 }

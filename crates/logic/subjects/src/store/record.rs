@@ -128,22 +128,6 @@ pub(crate) struct RetiredId {
 /// A key with its new value, or with `None` for a tombstone.
 pub(crate) type Change = (Key, Option<String>);
 
-/// An estimate of the memory for a replayed value. Metadata with many small objects takes 100 times its text.
-pub(crate) fn memory_for(value: &[u8]) -> usize {
-    let (mut memory, mut in_string, mut is_escaped) = (value.len(), false, false);
-    for byte in value {
-        match byte {
-            _ if is_escaped => is_escaped = false,
-            b'\\' => is_escaped = true,
-            b'"' => in_string = !in_string,
-            b'{' if !in_string => memory += 640,
-            b'[' | b',' if !in_string => memory += 128,
-            _ => {}
-        }
-    }
-    memory
-}
-
 /// Whether this is the key of a NOOP that changes nothing. That of a retired id is not one of them.
 pub fn is_noop(key: &[u8]) -> bool {
     match serde_json::from_slice(key) {

@@ -10,7 +10,7 @@ use imbl::{OrdMap, OrdSet};
 use serde_json::from_slice;
 
 use super::definition::Object;
-use super::record::{Key, RETIRED_PREFIX, RetiredId, SchemaValue, SubjectVersion, Unreadable, memory_for};
+use super::record::{Key, RETIRED_PREFIX, RetiredId, SchemaValue, SubjectVersion, Unreadable};
 use super::versions::{Version, Versions};
 
 /// The content of `_schemas`. A clone shares its memory, and takes constant time.
@@ -126,7 +126,7 @@ impl State {
             self.kept_bytes -= kept.remove(at).bytes;
         }
         if let Some(value) = value {
-            let bytes = key.len() + memory_for(value);
+            let bytes = key.len() + schema::memory::json_tree_bytes(value);
             self.kept_bytes += bytes;
             kept.push(Kept {
                 key: key.to_vec(),

@@ -93,7 +93,7 @@ fn an_id_keeps_its_imports_while_it_is_readable() {
     );
     let found = registry.state.find(SchemaId::Number(3)).unwrap();
     assert!(found.imports.iter().map(|(name, _)| name).eq(["Price", "Item"]));
-    assert!(found.subjects.is_empty() && found.parse().is_ok());
+    assert!(found.subjects.is_empty() && found.parse(&|_| true).is_ok());
 }
 
 #[test]

@@ -82,3 +82,21 @@ fn a_leader_without_memory_refuses_only_new_schemas() {
     assert_refused(registry.register("b", &primitive("long")), 413, "The registry");
     assert_eq!(registry.register("a", &primitive("int")), first);
 }
+
+#[test]
+fn a_decision_without_memory_gives_no_verdict_and_remembers_none() {
+    let message = |fields: usize, space: &str| {
+        let fields = String::from_iter((1..=fields).map(|number| format!("int32 f{number} ={space}{number};")));
+        json!({"schemaType": "PROTOBUF", "schema": format!("syntax = \"proto3\"; message A {{ {fields} }}")})
+    };
+    let mut registry = Registry::new();
+    registry.append_version("a", 1, 1, message(1000, " "));
+    registry.context.may_hold = &|bytes| bytes < 15_000;
+    assert_refused(registry.ask("GET /schemas"), 429, "memory");
+    assert_eq!(registry.ask("GET /subjects"), json!(["a"]));
+    // The small schema fits, and the stored one doesn't.
+    registry.context.may_hold = &|bytes| bytes < 100_000;
+    assert_refused(registry.register("a", &message(1, " ")), 429, "memory");
+    registry.context.may_hold = &|_| true;
+    assert_eq!(registry.register("a", &message(1000, "  "))["id"], 1);
+}

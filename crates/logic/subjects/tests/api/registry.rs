@@ -16,6 +16,7 @@ impl Registry {
             read_only: None,
             is_overdue: &|| false,
             memory_bytes: usize::MAX,
+            may_hold: &|_| true,
             cluster_id: "cluster",
         };
         Self {

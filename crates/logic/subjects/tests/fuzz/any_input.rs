@@ -53,6 +53,7 @@ fn send(mut state: State, requests: &[u8]) -> bool {
         read_only: None,
         is_overdue: &|| false,
         memory_bytes: usize::MAX,
+        may_hold: &|_| true,
         cluster_id: "cluster",
     };
     let mut have_succeeded = true;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::Result;
 use parking_lot::Mutex;
 use schema::framing::{Payload, SchemaId, split};
+use schema::limits::DECODED_BYTES_MAX;
 use schema::{InvalidSchema, Origin, Schema};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -19,9 +20,9 @@ use super::route::NoRegistry;
 use crate::connection::Connection;
 use crate::explain::causes;
 
-/// The most schemas in the cache, and the most bytes of their texts.
+/// The most schemas in the cache, and the most memory that they take.
 const SCHEMAS_MAX: usize = 2000;
-const TEXT_BYTES_MAX: usize = 16 << 20;
+const CACHE_BYTES_MAX: usize = 256 << 20;
 /// How long the failure for an id is repeated without a request.
 const FAILURE_KEPT: Duration = Duration::from_secs(5);
 /// A failed look-up adds this many times its duration to a debt, and at least [`COST_MIN`]. Time pays the debt.
@@ -67,11 +68,11 @@ impl<'a> Framed<'a> {
     }
 
     /// `None` if the bytes turn out to have no schema.
-    fn decoded(self, loaded: Loaded) -> Option<Decoded> {
+    fn decoded(self, loaded: Loaded, memory_bytes: usize) -> Option<Decoded> {
         let is_unanswered = loaded.as_ref().is_err_and(|it| it.cause == Cause::Unanswered);
         let json = match loaded {
             Ok(schema) => schema
-                .decode(self.payload)
+                .decode_within(self.payload, DECODED_BYTES_MAX.min(memory_bytes / 2))
                 .map_err(|misfit| Arc::from(misfit.to_string())),
             Err(failure) if self.is_doubtful && matches!(failure.cause, Cause::NoRegistry | Cause::UnknownId) => {
                 return None;
@@ -107,7 +108,7 @@ struct Failure {
 
 #[derive(Debug, Default)]
 struct Cache {
-    /// Each schema with the size of its texts.
+    /// Each schema with its memory.
     schemas: HashMap<SchemaId, (Arc<dyn Schema>, usize)>,
     failures: HashMap<SchemaId, Failure>,
     /// Doubtful ids have their own debt, the second, so that they don't pause the look-ups of the others.
@@ -126,12 +127,12 @@ impl Cache {
         own.or(debt.filter(|it| it.until > now + DEBT_MAX)).cloned().map(Err)
     }
 
-    fn add(&mut self, id: SchemaId, schema: &Arc<dyn Schema>, bytes: usize) {
+    fn add(&mut self, id: SchemaId, schema: &Arc<dyn Schema>, bytes: usize, bytes_max: usize) {
         let (mut count, mut total) = (1, bytes);
         // The map's order is random, and so is the choice of the schemas that give way.
         self.schemas.retain(|_, (_, size)| {
             (count, total) = (count + 1, total + *size);
-            count <= SCHEMAS_MAX && total <= TEXT_BYTES_MAX
+            count <= SCHEMAS_MAX && total <= bytes_max
         });
         self.schemas.insert(id, (Arc::clone(schema), bytes));
     }
@@ -185,6 +186,13 @@ impl Decoder {
         }
     }
 
+    /// Keeps its schemas within `memory_bytes`, and the JSON of a key or value within half as much.
+    #[must_use]
+    pub fn within(mut self, memory_bytes: usize) -> Self {
+        self.registry.memory_bytes = memory_bytes;
+        self
+    }
+
     /// Fails if there is no registry, or if its settings are wrong.
     pub async fn find_registry(&self) -> Result<()> {
         self.registry.route().await.map(drop)
@@ -202,7 +210,7 @@ impl Decoder {
             Some(loaded) => loaded,
             None => Box::pin(self.load(framed.id, framed.is_doubtful)).await,
         };
-        framed.decoded(loaded)
+        framed.decoded(loaded, self.registry.memory_bytes)
     }
 
     /// Like [`Self::decode`], on a blocking thread of a runtime.
@@ -214,7 +222,7 @@ impl Decoder {
             tokio::spawn(async move { drop(answer.send(decoder.load(id, is_doubtful).await)) });
             answered.blocking_recv().ok()
         });
-        framed.decoded(loaded?)
+        framed.decoded(loaded?, self.registry.memory_bytes)
     }
 
     fn cached(&self, id: SchemaId, is_doubtful: bool) -> Option<Loaded> {
@@ -233,7 +241,7 @@ impl Decoder {
         };
         let mut cache = self.cache.lock();
         let (schema, bytes) = parsed.map_err(|error| cache.fail(id, is_doubtful, &error, started.elapsed()))?;
-        cache.add(id, &schema, bytes);
+        cache.add(id, &schema, bytes, CACHE_BYTES_MAX.min(self.registry.memory_bytes));
         Ok(schema)
     }
 }
@@ -275,7 +283,7 @@ mod tests {
         let schema = schema::parse(Format::Avro, "\"int\"", &[], Origin::Stored).unwrap();
         let mut cache = Cache::default();
         for id in (1..=9).map(SchemaId::Number) {
-            cache.add(id, &schema, TEXT_BYTES_MAX / 4);
+            cache.add(id, &schema, CACHE_BYTES_MAX / 4, CACHE_BYTES_MAX);
             assert!(cache.schemas.contains_key(&id));
         }
         assert_eq!(cache.schemas.len(), 4);

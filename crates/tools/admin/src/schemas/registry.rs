@@ -56,6 +56,8 @@ impl RegistryError {
 pub struct Registry {
     connection: Connection,
     timeout: Duration,
+    /// The limit for one response, and for one parsed schema.
+    pub(super) memory_bytes: usize,
     route: Mutex<Option<Arc<Route>>>,
 }
 
@@ -69,8 +71,15 @@ impl Registry {
         Self {
             connection: connection.redirected(connection.bootstrap(), timeout),
             timeout,
+            memory_bytes: usize::MAX,
             route: Mutex::new(None),
         }
+    }
+
+    /// Refuses a response or a schema that takes more memory than this.
+    #[must_use]
+    pub fn within(self, memory_bytes: usize) -> Self {
+        Self { memory_bytes, ..self }
     }
 
     /// Whether this is the cluster's own registry, and knows the user by the cluster's login. A port without SASL ignores
@@ -133,10 +142,11 @@ impl Registry {
         // A repeated deletion would be answered with "not found".
         let may_repeat = method != "DELETE";
         let wait = self.timeout / if may_repeat && count > 1 { 2 } else { 1 };
+        let bytes_max = ANSWER_BYTES_MAX.min(self.memory_bytes);
         let (mut index, mut silent) = (route.first.load(Ordering::Relaxed), 0);
         loop {
             let address = &route.addresses[index];
-            let error = match timeout(wait, send(&route, method, address, path, body)).await {
+            let error = match timeout(wait, send(&route, method, address, path, body, bytes_max)).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(error)) => error,
                 Err(_) => anyhow!("the registry at {address} did not answer within {wait:.1?}"),
@@ -162,7 +172,7 @@ impl Registry {
     }
 }
 
-async fn send(route: &Route, method: &str, address: &str, path: &str, body: &str) -> Result<Vec<u8>> {
+async fn send(route: &Route, method: &str, address: &str, path: &str, body: &str, bytes_max: usize) -> Result<Vec<u8>> {
     let login = match &route.login {
         Some(login) => Some(login.header().await?),
         None => None,
@@ -176,12 +186,12 @@ async fn send(route: &Route, method: &str, address: &str, path: &str, body: &str
         request = request.header(header::AUTHORIZATION, login.expose());
     }
     let request = request.body(body.to_owned())?;
-    let answer = http_client::send(request, route.tls.as_deref(), ANSWER_BYTES_MAX).await;
+    let answer = http_client::send(request, route.tls.as_deref(), bytes_max).await;
     let answer = answer.with_context(|| format!("the registry at {address}"))?;
     let (status, answer) = (answer.status(), answer.into_body());
     ensure!(
-        answer.len() < ANSWER_BYTES_MAX,
-        "the registry's response exceeds {ANSWER_BYTES_MAX} bytes"
+        answer.len() < bytes_max,
+        "the registry's response exceeds {bytes_max} bytes"
     );
     if status.is_success() {
         return Ok(answer);

@@ -1,5 +1,6 @@
 //! The requests of the registry's API.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -288,7 +289,7 @@ impl Registry {
         }
     }
 
-    /// Parses a schema with all that it refers to. Also returns the size of those texts together.
+    /// Parses a schema with all that it refers to. Also returns about how much memory it takes.
     pub async fn parse(&self, definition: &Definition, origin: Origin) -> Result<(Arc<dyn Schema>, usize)> {
         let format = Format::named(&definition.schema_type);
         let format = format.with_context(|| format!("the schema type {} isn't supported", definition.schema_type))?;
@@ -313,20 +314,26 @@ impl Registry {
                 );
             }
         }
-        let (text, entries) = (definition.schema.clone(), self.map_entries()?);
+        let (text, entries, memory_bytes) = (definition.schema.clone(), self.map_entries()?, self.memory_bytes);
         let parse = move || {
             let imports = Vec::from_iter(
                 imports
                     .iter()
                     .map(|(name, text): &(String, String)| Import { name, text }),
             );
-            schema::parse(format, &text, &imports, origin)
-                .map(|schema| entries.and_then(|it| schema.with_map_entries(it)).unwrap_or(schema))
+            let held = Cell::new(0);
+            let parsed = schema::parse_within(format, &text, &imports, origin, &|bytes| {
+                held.set(bytes);
+                bytes <= memory_bytes
+            });
+            parsed.map(|schema| {
+                (
+                    entries.and_then(|it| schema.with_map_entries(it)).unwrap_or(schema),
+                    held.get(),
+                )
+            })
         };
-        Ok((
-            tokio::task::spawn_blocking(parse).await??,
-            bytes + definition.schema.len(),
-        ))
+        Ok(tokio::task::spawn_blocking(parse).await??)
     }
 }
 

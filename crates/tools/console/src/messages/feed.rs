@@ -5,13 +5,13 @@
 use std::time::Duration;
 
 use maud::{Render as _, html};
-use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::live;
 use super::read::{Leaders, Listing};
 use super::view::{END, List, Phase, ROWS, STATUS};
 use super::wish::{SCAN_BYTES, SCAN_TIME, Wish};
+use crate::outbox::Outbox;
 use crate::problem::{Answer, Problem};
 use crate::shares::Work;
 use crate::ui::Patch;
@@ -29,11 +29,11 @@ const RESTART_PAUSE: Duration = Duration::from_secs(1);
 pub(super) struct Feed {
     pub(super) visit: Visit,
     pub(super) wish: Wish,
-    patches: mpsc::Sender<Patch>,
+    patches: Outbox,
 }
 
 /// Sends the changes of the list at `visit.url`, until it is complete or the tab has gone.
-pub(crate) async fn feed(visit: Visit, patches: mpsc::Sender<Patch>) {
+pub(crate) async fn feed(visit: Visit, patches: Outbox) {
     let Ok(wish) = Wish::of(&visit.url) else {
         return;
     };
@@ -52,7 +52,7 @@ pub(super) fn may_pass(problem: &Problem) -> bool {
 impl Feed {
     /// Sends a patch. If the tab has gone, [`feed`] ends.
     pub(super) async fn send(&self, patch: Patch) {
-        self.patches.send(patch).await.ok();
+        self.patches.send(patch).await;
     }
 
     async fn run(&self) {
@@ -95,7 +95,7 @@ impl Feed {
         let mut rows_shown = 0;
         while reader.read(REPORT_TIME, deadline, SCAN_BYTES).await? {
             // A tab that doesn't read its stream must not keep the turn from others.
-            if self.patches.capacity() >= self.patches.max_capacity().min(3) {
+            if self.patches.has_places(3) {
                 let listing = reader.listing();
                 self.show(&listing, Phase::Reading, started, listing.rows.len() > rows_shown)
                     .await;

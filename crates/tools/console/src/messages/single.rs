@@ -35,7 +35,7 @@ pub(crate) async fn panel(visit: &Visit) -> Option<Markup> {
         let _place = share.take(Work::Panel).await;
         let (visit, stored) = (visit.clone(), stored(visit).await?);
         let decoder = visit.viewer.decoder().await?;
-        on_scanner(share, move || {
+        on_scanner(share, 0, move |_room| {
             let readable = Readable::shown(stored.record.clone(), Some(&decoder), ShowAs::of(&visit.url));
             view::record_panel(&visit, &stored, &readable)
         })
@@ -73,6 +73,7 @@ pub(crate) async fn download(visit: &Visit) -> Answer<(String, Bytes)> {
     // The topic exists, so its name has only letters, digits, dots, underscores and dashes.
     let topic = visit.url.get("name").unwrap_or_default();
     let name = format!("{topic}-{}-{}-{part}.{ending}", stored.partition, record.offset.0);
+    let bytes = stored.room.attach(bytes);
     Ok((name, Bytes::from_owner(Download { bytes, _place: place })))
 }
 

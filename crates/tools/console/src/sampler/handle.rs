@@ -6,6 +6,7 @@ use std::time::Duration;
 use admin::cluster::events::RecentEvents;
 use admin::connection::Connection;
 use anyhow::anyhow;
+use http_server::{HttpMemory, Purpose};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -91,10 +92,13 @@ impl Outline {
 
 impl Sampler {
     /// Creates a sampler. It sends no request until it has a visitor.
-    pub(crate) fn new(connection: Connection) -> Self {
+    pub(crate) fn new(connection: Connection, memory: &HttpMemory) -> Self {
+        let room = memory.room(Purpose::Kept);
+        room.set(super::offsets::ACCOUNT_BYTES);
         Self {
             shared: Arc::new(Shared {
                 connection,
+                room,
                 demand: watch::Sender::new(Demand::default()),
                 state: watch::Sender::new(State::default()),
             }),
@@ -227,7 +231,7 @@ mod tests {
         let connection = Connection::to(listener.local_addr().unwrap().to_string(), Duration::from_secs(60));
         let mut server = JoinSet::new();
         server.spawn(async move { while listener.accept().await.is_ok() {} });
-        (Sampler::new(connection), server)
+        (Sampler::new(connection, &HttpMemory::fixed(1 << 30)), server)
     }
 
     #[tokio::test]
@@ -250,7 +254,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn figures_are_due_once_a_second_and_a_failover_at_once() {
-        let sampler = Sampler::new(Connection::to("127.0.0.1:1".to_owned(), Duration::from_secs(60)));
+        let sampler = Sampler::new(
+            Connection::to("127.0.0.1:1".to_owned(), Duration::from_secs(60)),
+            &HttpMemory::fixed(0),
+        );
         sampler.stages.set(JoinSet::new()).unwrap();
         let mut complete = snapshot(&[1, 2], Vec::new()).with_ends(0, &[]).with_health(&[1], 1);
         complete.groups = Some(Err(Problem::failed("no coordinator")));

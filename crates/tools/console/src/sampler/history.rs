@@ -41,6 +41,8 @@ pub(crate) struct Estimate {
 /// The samples of one cluster.
 #[derive(Debug, Default)]
 pub(super) struct History {
+    /// The memory that is left for it, if that is known.
+    pub(super) bytes_max: Option<usize>,
     spans: VecDeque<Span>,
     /// The number of records seen in all topics but the internal ones, by sampled time.
     records: Trail<i64>,
@@ -66,8 +68,10 @@ struct TopicHistory {
 }
 
 impl History {
-    /// Adds a sample. It follows a gap if the last one is more than `gap_ms` old.
-    pub(super) fn record(&mut self, at_ms: i64, gap_ms: i64, offsets: &Offsets) {
+    /// Adds a sample. It follows a gap if the last one is more than `gap_ms` old. Returns the memory that the
+    /// history may grow to.
+    pub(super) fn record(&mut self, at_ms: i64, gap_ms: i64, offsets: &Offsets) -> usize {
+        let offsets_max = OFFSETS_MAX.min(self.bytes_max.unwrap_or(usize::MAX) / size_of::<i64>());
         if self.newest_ms().is_some_and(|newest| at_ms < newest) {
             // The clock was set back.
             *self = Self::default();
@@ -75,7 +79,7 @@ impl History {
         let is_continued = self.extend_spans(at_ms, gap_ms);
         let sampled_ms = self.sampled(at_ms);
         let cost: usize = offsets.values().map(|topic| topic.partitions.len() + POINT_COST).sum();
-        let limit = (OFFSETS_MAX / cost.max(1)).clamp(POINTS_MIN, POINTS_MAX);
+        let limit = (offsets_max / cost.max(1)).clamp(POINTS_MIN, POINTS_MAX);
         self.topics
             .retain(|name, old| offsets.get(name).is_some_and(|new| new.id == old.id));
         let mut all: i64 = 0;
@@ -89,6 +93,7 @@ impl History {
             all = all.saturating_add(if topic.is_internal { 0 } else { grown });
         }
         count(&mut self.records, sampled_ms, all, POINTS_MAX);
+        limit * cost * size_of::<i64>()
     }
 
     /// The time of the newest sample.
@@ -292,6 +297,9 @@ mod tests {
         }
         assert!(history.topics["t"].ends.points().len() * 100_000 <= OFFSETS_MAX);
         assert_eq!(history.rate(None).map(f64::round), Some(100_000.0));
+        history.bytes_max = Some(8 << 20);
+        let bytes = history.record(25_000, 5_000, &offsets(&[("t", &vec![25; 100_000])]));
+        assert!(history.topics["t"].ends.points().len() * 800_000 <= bytes && bytes <= 8 << 20);
     }
 
     #[test]

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use admin::topics::TopicDescription;
 use client::{EARLIEST, Isolation, LATEST, offsets_in, offsets_request};
+use http_server::{Purpose, Room};
 use tokio::time::Instant;
 use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use super::fleet::Fleet;
+use super::history::History;
 use super::stage::{Stage, now_ms};
 
 /// A partition keeps its offsets for this long without an answer, so that a failover doesn't blank them.
@@ -18,6 +20,10 @@ const CARRY_MS: i64 = 5_000;
 const GAP_MS: i64 = 5_000;
 /// A poll counts as at least this much work, which gives a pause of half a second.
 const WORK_MIN: Duration = Duration::from_millis(25);
+/// The estimated memory of an account without samples: its connections and recent answers.
+pub(super) const ACCOUNT_BYTES: usize = 128 << 10;
+/// What a partition adds in the samples of all stages.
+const PARTITION_BYTES: usize = 512;
 
 /// The offsets of all partitions, by topic.
 pub(super) type Offsets = HashMap<String, TopicOffsets>;
@@ -62,11 +68,21 @@ pub(super) async fn run(mut stage: Stage) {
         }
         if is_answered {
             let gap_ms = GAP_MS + i64::try_from(stage.pause().as_millis()).unwrap_or(0);
-            snapshot.history.write().record(at_ms, gap_ms, &offsets);
+            record(&mut snapshot.history.write(), stage.room(), at_ms, gap_ms, &offsets);
         }
         stage.publish(|snapshot| snapshot.offsets = Some(Arc::new(offsets)));
         stage.worked(WORK_MIN.max(poll.work + answered.elapsed()));
     }
+}
+
+/// Adds a sample to the history. Histories get only what leaves half of the memory for samples free, so they shrink
+/// before a user has to be signed out.
+fn record(history: &mut History, room: &Room, at_ms: i64, gap_ms: i64, offsets: &Offsets) {
+    let partitions: usize = offsets.values().map(|topic| topic.partitions.len()).sum();
+    let (memory, sample_bytes) = (room.memory(), ACCOUNT_BYTES + partitions * PARTITION_BYTES);
+    let taken = memory.used_bytes(Purpose::Kept).saturating_sub(room.bytes()) + sample_bytes;
+    history.bytes_max = Some((memory.bytes_max(Purpose::Kept) / 2).saturating_sub(taken));
+    room.set(sample_bytes + history.record(at_ms, gap_ms, offsets));
 }
 
 /// For each leader, the requests for the start and for the end offsets. The end is asked last, so it is never lower.

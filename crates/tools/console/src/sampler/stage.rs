@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::connection::Connection;
+use http_server::Room;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -32,6 +33,8 @@ pub(crate) fn now_ms() -> i64 {
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) connection: Connection,
+    /// Counts the samples.
+    pub(super) room: Room,
     /// Notifies only when `round` changes.
     pub(super) demand: watch::Sender<Demand>,
     pub(super) state: watch::Sender<State>,
@@ -123,6 +126,11 @@ impl Stage {
     /// The cluster's address, with the principal's credentials.
     pub(crate) fn connection(&self) -> &Connection {
         &self.shared.connection
+    }
+
+    /// The room of all the sampler's stages.
+    pub(super) fn room(&self) -> &Room {
+        &self.shared.room
     }
 
     /// The newest snapshot.

@@ -3,29 +3,30 @@
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::future::{pending, poll_fn, ready};
+use std::hash::{BuildHasher as _, RandomState};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse as _, Response};
 use futures::{StreamExt as _, stream};
-use tokio::sync::mpsc;
+use http_server::Purpose;
 use tokio::time::{Instant, sleep};
 
 use super::proxy::with_relative_links;
 use super::sessions::{Session, Sessions};
 use super::visitor::Visitor;
 use crate::command_line::VIEWER;
+use crate::outbox::Outbox;
 use crate::shares::Work;
 use crate::ui::{Page, Patch, shell};
 use crate::url::Url;
 use crate::visit::Visit;
 use crate::{messages, pages};
 
-/// The most patches that wait for a slow browser. Rendering pauses meanwhile.
-const WAITING_MAX: usize = 8;
 /// The longest silence of a stream. After three times this, the script takes the console for lost.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How soon a stream notices that its session has ended.
@@ -52,7 +53,8 @@ pub(super) fn stream(visitor: &Visitor) -> Response {
     };
     let session = visitor.session.clone().filter(|_| visitor.is_signed_in());
     let site = Arc::clone(&visitor.caller.site);
-    let (sender, mut receiver) = mpsc::channel(WAITING_MAX);
+    let room = site.settings.memory.room(Purpose::Work);
+    let (sender, patches) = Outbox::new(&room);
     // A task of its own goes on while the browser doesn't read. It may hold an answer that other tabs wait for.
     let task = tokio::spawn(VIEWER.scope(Arc::clone(&page.viewer), async move {
         let _place = place;
@@ -63,7 +65,6 @@ pub(super) fn stream(visitor: &Visitor) -> Response {
             () = Box::pin(follow(feed, sender.clone())) => false,
         }
     }));
-    let patches = stream::poll_fn(move |context| receiver.poll_recv(context));
     let events = patches.map(|mut patch: Patch| {
         patch.html = with_relative_links(&patch.html);
         Event::default().data(patch.to_json())
@@ -76,7 +77,7 @@ pub(super) fn stream(visitor: &Visitor) -> Response {
     let events = Sse::new(all.map(Ok::<_, Infallible>));
     // A script doesn't see comments.
     let alive = KeepAlive::new().event(Event::default().event("alive").data("{}"));
-    events.keep_alive(alive.interval(SILENCE_MAX)).into_response()
+    (Extension(room), events.keep_alive(alive.interval(SILENCE_MAX))).into_response()
 }
 
 /// The stream of a tab without a session. Reloading takes it to the sign-in.
@@ -101,23 +102,21 @@ async fn ended(session: Option<Arc<Session>>, sessions: &Sessions) {
 }
 
 /// Runs the page's own stream, if it has one. The other parts stay live after its end.
-async fn follow(feed: Option<Visit>, sender: mpsc::Sender<Patch>) {
+async fn follow(feed: Option<Visit>, sender: Outbox) {
     if let Some(visit) = feed {
         messages::feed(visit, sender).await;
     }
     pending().await
 }
 
-async fn update(visit: Visit, sender: &mpsc::Sender<Patch>) {
+async fn update(visit: Visit, sender: &Outbox) {
     let mut samples = visit.viewer.sampler.watch();
     let mut shown = Shown::default();
     loop {
         let (page, busy) = timed(pages::page(&visit)).await;
         let parts = page.map(Page::into_parts).into_iter().flatten();
         for patch in shown.changes(parts.chain(shell::parts(&visit))) {
-            if sender.send(patch).await.is_err() {
-                return;
-            }
+            sender.send(patch).await;
         }
         sleep((busy * PAUSE_FACTOR).min(PAUSE_MAX)).await;
         samples.changed().await;
@@ -136,15 +135,22 @@ async fn timed<T>(work: impl Future<Output = T>) -> (T, Duration) {
     (output.await, busy)
 }
 
-/// The markup that the tab has got last, by the id of its part.
+/// A hash of the markup that the tab has got last, by the id of its part.
 #[derive(Default)]
-struct Shown(HashMap<String, String>);
+struct Shown {
+    hashes: HashMap<String, u64>,
+    hasher: RandomState,
+}
 
 impl Shown {
     fn changes(&mut self, parts: impl Iterator<Item = Patch>) -> Vec<Patch> {
-        let before = std::mem::take(&mut self.0);
-        let noted = parts.inspect(|part| drop(self.0.insert(part.id.clone(), part.html.clone())));
-        noted.filter(|part| before.get(&part.id) != Some(&part.html)).collect()
+        let before = std::mem::take(&mut self.hashes);
+        let is_changed = |part: &Patch| {
+            let hash = self.hasher.hash_one(&part.html);
+            self.hashes.insert(part.id.clone(), hash);
+            before.get(&part.id) != Some(&hash)
+        };
+        parts.filter(is_changed).collect()
     }
 }
 

@@ -10,7 +10,7 @@ use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::{Extension, Router};
 use futures::FutureExt as _;
-use http_server::Peer;
+use http_server::{Peer, Purpose};
 
 use super::cookie::Cookie;
 use super::site::Site;
@@ -23,6 +23,8 @@ use crate::url::Url;
 
 /// The header with which the script asks for a part of a page.
 const PART: &str = "klamm-part";
+/// The room of a page while it is gathered. A table has at most 100 rows. A larger page gets the rest when it is finished.
+const PAGE_BYTES: usize = 64 << 10;
 
 pub(super) fn router(site: Arc<Site>) -> Router {
     let handler = |State(site): State<Arc<Site>>, Extension(peer): Extension<Peer>, request: Request| {
@@ -98,10 +100,30 @@ async fn admitted(visitor: Visitor, posted: Option<Body>) -> Response {
     if let Some(body) = posted {
         return submit::change(visitor, body).await;
     }
-    match visitor.caller.url.path() {
-        "/events" => events::stream(&visitor),
+    if visitor.caller.url.path() == "/events" {
+        return events::stream(&visitor);
+    }
+    let room = match visitor
+        .account
+        .viewer
+        .share
+        .memory
+        .reserve(Purpose::Request, PAGE_BYTES)
+        .await
+    {
+        Ok(room) => room,
+        Err(shortage) => {
+            return responses::message(
+                StatusCode::TOO_MANY_REQUESTS,
+                "Too many requests",
+                &shortage.to_string(),
+            );
+        }
+    };
+    let response = match visitor.caller.url.path() {
         "/find" => show::matches(&visitor).await,
         "/download" => show::download(&visitor).await,
         _ => show::page(&visitor).await,
-    }
+    };
+    (Extension(room), response).into_response()
 }

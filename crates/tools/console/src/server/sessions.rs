@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use config::security::SaslLogin;
+use http_server::Purpose;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -159,7 +160,11 @@ fn make_room(all: &HashMap<String, Arc<Session>>, account: &Arc<Account>) {
     // Tokens without a subject may belong to many people.
     let accounts_max = if user.is_some() { ACCOUNTS_MAX } else { USERS_MAX };
     let other_users = all.values().filter(|it| it.account.viewer.user != *user);
-    close_idlest(other_users, USERS_MAX, |it| it.account.viewer.user.clone());
+    let memory = &account.viewer.share.memory;
+    let is_new = own().next().is_none();
+    let lacks_memory = is_new && memory.used_bytes(Purpose::Kept) > memory.bytes_max(Purpose::Kept);
+    let users_max = if lacks_memory { 1 } else { USERS_MAX };
+    close_idlest(other_users, users_max, |it| it.account.viewer.user.clone());
     let other_accounts = own().filter(|it| !Arc::ptr_eq(&it.account, account));
     close_idlest(other_accounts, accounts_max, |it| Arc::as_ptr(&it.account));
     close_idlest(own(), SESSIONS_MAX, Arc::as_ptr);
@@ -196,7 +201,7 @@ mod tests {
         Viewer::new(
             Connection::to(",".to_owned(), Duration::ZERO),
             user,
-            Shares::new(2).whole(),
+            Shares::new(2, http_server::HttpMemory::fixed(1 << 30)).whole(),
         )
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use admin::connection::Connection;
 use anyhow::{Result, bail};
 use config::security::{Mechanism, Subnet, TlsConfig};
+use http_server::HttpMemory;
 
 /// The console's port, unless the user chooses another.
 pub const DEFAULT_PORT: u16 = 9680;
@@ -13,6 +14,8 @@ pub const DEFAULT_PORT: u16 = 9680;
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// The most connections of browsers, if the console has its process to itself. A browser opens up to six.
 const CONNECTIONS_MAX: usize = 256;
+/// The most memory for the work of a console that has its process to itself. It takes at most half of what there is.
+const MEMORY_BYTES_MAX: u64 = 1 << 30;
 
 /// How visitors get in, and as whom the console then talks to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,6 +59,8 @@ pub struct ConsoleSettings {
     pub proxies: Vec<Subnet>,
     /// The most connections of browsers. Half of them can be event streams.
     pub connections_max: usize,
+    /// The memory for pages, searches and downloads. It also limits the connections.
+    pub memory: HttpMemory,
     /// Whether a node serves the console. Its pages then link to those of the other nodes.
     pub is_in_node: bool,
 }
@@ -64,7 +69,9 @@ impl ConsoleSettings {
     /// The settings of a read-only console on loopback.
     #[must_use]
     pub fn new(connection: Connection, access: Access) -> Self {
+        let memory_bytes = MEMORY_BYTES_MAX.min(platform::memory_limit().unwrap_or(u64::MAX) / 2);
         Self {
+            memory: HttpMemory::fixed(memory_bytes as usize),
             connection,
             access,
             may_write: false,

@@ -59,9 +59,9 @@ pub(super) async fn submit(caller: Caller, body: Body) -> Response {
     let Access::SignIn(offered) = &site.settings.access else {
         return responses::redirect(&Url::parse("/sign-in"));
     };
-    let entered = match read_body(body, FORM_BYTES_MAX).await {
+    let entered = match read_body(body, FORM_BYTES_MAX, &site.settings.memory).await {
         Ok(bytes) => entered(&Query::parse(bytes)),
-        Err(status) => return status.into_response(),
+        Err(refusal) => return refusal.status.into_response(),
     };
     let again = |status, text: &str| form(&caller, offered, &entered, Some((status, text)));
     let connection = &site.settings.connection;

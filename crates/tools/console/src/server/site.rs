@@ -26,7 +26,7 @@ pub(super) struct Site {
 
 impl Site {
     pub(super) fn new(settings: ConsoleSettings) -> Self {
-        let shares = Shares::new(settings.connections_max);
+        let shares = Shares::new(settings.connections_max, settings.memory.clone());
         let shared = || {
             let user = settings.connection.security().sasl.as_ref().and_then(user_of);
             Account::new(Viewer::new(settings.connection.clone(), user, shares.whole()), None)

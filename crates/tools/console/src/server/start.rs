@@ -23,6 +23,8 @@ const WORKERS: usize = 2;
 const BLOCKING_THREADS_MAX: usize = 2 * SCANNERS + 2;
 /// Connections beyond the regular ones. Each gets one response.
 const SPARE_CONNECTIONS: usize = 8;
+/// The console gets one connection for this much of its memory. A tab's stream renders its page without a room.
+const CONNECTION_BYTES: usize = 256 << 10;
 /// How often expired sessions are dropped, and the certificate's file is checked for a new one.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -46,7 +48,10 @@ impl Console {
     ///
     /// # Errors
     /// The settings are too open for the socket's address, or the certificate can't be used.
-    pub fn start(socket: TcpListener, settings: ConsoleSettings) -> Result<Self> {
+    pub fn start(socket: TcpListener, mut settings: ConsoleSettings) -> Result<Self> {
+        settings.connections_max = settings
+            .connections_max
+            .min(settings.memory.size_bytes() / CONNECTION_BYTES);
         let address = socket.local_addr()?;
         let tls = protection(address.ip(), &settings)?;
         if let Some(reason) = settings.missing_protection().filter(|_| !address.ip().is_loopback()) {
@@ -72,6 +77,7 @@ impl Console {
             budget: SocketBudget::new(settings.connections_max, SPARE_CONNECTIONS),
             tls: tls.clone(),
             reuse: Reuse::KeepAlive,
+            memory: settings.memory.clone(),
         };
         let certificate = tls.zip(settings.tls.clone());
         let site = Arc::new(Site::new(settings));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::http::StatusCode;
 use axum::response::Response;
-use http_server::read_body;
+use http_server::{HttpMemory, Purpose, Refusal, Room, read_body};
 
 use super::visitor::Visitor;
 use super::{responses, show};
@@ -25,11 +25,9 @@ pub(super) async fn change(visitor: Visitor, body: Body) -> Response {
         return responses::message(StatusCode::FORBIDDEN, "Changes are turned off", text);
     }
     let place = visitor.account.viewer.share.take(Work::Change).await;
-    let form = match read_body(body, FORM_BYTES_MAX).await {
-        Ok(bytes) => Query::parse(bytes),
-        Err(status) => {
-            return responses::message(status, "Nothing was changed", "The form is too large or incomplete.");
-        }
+    let (form, room) = match read_form(body, &site.settings.memory).await {
+        Ok(read) => read,
+        Err(refusal) => return responses::message(refusal.status, "Nothing was changed", &refusal.text),
     };
     let visit = visitor.visit();
     // The task goes on when the tab is closed, so that a change of several steps isn't cut in half.
@@ -39,7 +37,7 @@ pub(super) async fn change(visitor: Visitor, body: Body) -> Response {
             visit.viewer.forget_recent();
             visit.viewer.sampler.refresh();
         }
-        drop(place);
+        drop((place, room));
         outcome
     }));
     match task.await {
@@ -50,6 +48,13 @@ pub(super) async fn change(visitor: Visitor, body: Body) -> Response {
             responses::message(StatusCode::INTERNAL_SERVER_ERROR, "The change has failed", text)
         }
     }
+}
+
+/// The form, with a room for its fields, the record or schema that they become, and the dialog that shows them again.
+async fn read_form(body: Body, memory: &HttpMemory) -> Result<(Query, Room), Refusal> {
+    let bytes = read_body(body, FORM_BYTES_MAX, memory).await?;
+    let room = memory.reserve(Purpose::Work, 4 * bytes.len()).await?;
+    Ok((Query::parse(bytes), room))
 }
 
 /// Leads on to `next`. The notice stays in the session, because a link could put any words into a URL.

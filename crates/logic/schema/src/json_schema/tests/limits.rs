@@ -91,7 +91,6 @@ fn patterns_have_limits() {
         assert_eq!(checked(skipped), "");
         assert_eq!(schema(&json!({"pattern": skipped})).unchecked().len(), 1);
     }
-    assert!(schema(&json!({"pattern": "a{10000}"})).extra_bytes() > 100_000);
     let long = json!({"pattern": "a".repeat(300_000)}).to_string();
     assert_stopped(JsonSchema::parse(&long, &[], Origin::New).unwrap_err(), Stop::Steps);
 }
@@ -134,4 +133,19 @@ fn a_tree_with_many_kinds_of_nodes_is_within_the_limits() {
         "false",
     );
     assert_eq!(long.can_read(&long).breaks, []);
+}
+
+#[test]
+fn patterns_ask_for_their_memory_before_they_are_compiled() {
+    let held = |pattern: &str, bytes_max: usize| {
+        let (text, last) = (json!({"pattern": pattern}).to_string(), std::cell::Cell::new(0));
+        let may_hold = |bytes| {
+            last.set(bytes);
+            bytes <= bytes_max
+        };
+        crate::parse_within(crate::Format::Json, &text, &[], Origin::New, &may_hold).map(|_| last.get())
+    };
+    assert!(held("^[a-z]+$", 1 << 20).unwrap() < 20_000);
+    assert!(held("a{100000}", usize::MAX).unwrap() > 1 << 20);
+    assert!(held("a{100000}", 1 << 20).unwrap_err().0.contains("memory limit"));
 }

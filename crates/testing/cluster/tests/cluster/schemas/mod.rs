@@ -3,5 +3,6 @@
 pub(crate) mod access;
 pub(crate) mod checks;
 mod commands;
+mod memory;
 mod rest;
 mod storage;

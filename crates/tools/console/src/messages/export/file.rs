@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use http_server::Purpose;
 use tokio::time::Instant;
 
 use super::csv;
-use super::sheet::Sheet;
+use super::sheet::{Sheet, room_bytes};
 use crate::messages::read::{Direction, Listing};
 use crate::messages::row::Standing;
 use crate::messages::wish::{AT, Mistake, SCAN_BYTES, SCAN_TIME, Wish};
@@ -27,14 +28,17 @@ pub(crate) async fn hits(visit: &Visit) -> Answer<(String, Bytes)> {
         Mistake::Search(text) | Mistake::Start(text) => Problem::missing(text),
         Mistake::NoStart(title, _) => Problem::missing(format!("{title}.")),
     })?;
+    let memory = &visit.viewer.share.memory;
     let sheet = Arc::new(Sheet::new(
         &wish.topic,
         ending == "csv",
         Arc::clone(&wish.rules.columns),
+        room_bytes(memory),
     ));
     wish.rules.rows_max = ROWS_MAX;
     wish.rules.sheet = Some(Arc::clone(&sheet));
     let _turn = wish.turn(&visit.viewer).await;
+    let _rows = memory.reserve(Purpose::Rows, room_bytes(memory)).await?;
     let mut reader = wish.open(wish.leaders(&visit.viewer).await?).await;
     reader.read(SCAN_TIME, Instant::now() + SCAN_TIME, SCAN_BYTES).await?;
     let mut listing = reader.finish();
@@ -43,7 +47,11 @@ pub(crate) async fn hits(visit: &Visit) -> Answer<(String, Bytes)> {
         listing.rows.reverse();
     }
     let (mut name, mut bytes) = (wish.topic.clone(), sheet.head().into_bytes());
-    for line in listing.rows.iter().filter_map(|row| row.line.as_ref()) {
+    let lines = listing.rows.iter().filter_map(|row| row.line.as_ref());
+    // The rest is for the line that says what is missing.
+    bytes.reserve_exact(lines.clone().map(Bytes::len).sum::<usize>() + 1024);
+    let room = memory.reserve(Purpose::Work, bytes.capacity()).await?;
+    for line in lines {
         bytes.extend_from_slice(line);
     }
     if listing.rows.iter().any(|row| row.standing != Standing::Committed) {
@@ -56,7 +64,7 @@ pub(crate) async fn hits(visit: &Visit) -> Answer<(String, Bytes)> {
             bytes.extend(csv::line([format!("This file is incomplete: {}", lacks.join(", "))]).bytes());
         }
     }
-    Ok((format!("{name}.{ending}"), Bytes::from(bytes)))
+    Ok((format!("{name}.{ending}"), room.attach(Bytes::from(bytes))))
 }
 
 /// The reasons for which hits may be missing.

@@ -5,4 +5,4 @@ mod file;
 mod sheet;
 
 pub(super) use file::{FORMAT, ROWS_MAX, hits};
-pub(super) use sheet::{BYTES_MAX, Sheet};
+pub(super) use sheet::{Sheet, bytes_max};

@@ -7,6 +7,7 @@ use admin::printable::starts_binary;
 use admin::record_json::{RecordJson, hex};
 use bytes::Bytes;
 use chrono::{DateTime, SecondsFormat};
+use http_server::{HttpMemory, Purpose};
 use records::Record;
 use serde::de::IgnoredAny;
 
@@ -17,9 +18,21 @@ use crate::messages::readable::Readable;
 use crate::messages::search::Part;
 
 /// The size of all lines of a file. It is held in memory, so that its name can say whether it is complete.
-pub(crate) const BYTES_MAX: usize = 32_000_000;
+const BYTES_MAX: usize = 32_000_000;
 /// The memory that a header takes while its line is built, beside its bytes.
 const HEADER_BYTES: usize = 1024;
+/// The memory of a row beside its line.
+const ROW_BYTES: usize = 500;
+
+/// The room for the rows of one file. It leaves a third of what rows may have to lists.
+pub(super) fn room_bytes(memory: &HttpMemory) -> usize {
+    (BYTES_MAX + super::ROWS_MAX * ROW_BYTES).min(memory.bytes_max(Purpose::Rows) / 3 * 2)
+}
+
+/// The size that no file exceeds.
+pub(crate) fn bytes_max(memory: &HttpMemory) -> usize {
+    BYTES_MAX.min(room_bytes(memory))
+}
 
 /// The format of a file, and the room that is taken in it.
 #[derive(Debug)]
@@ -28,21 +41,26 @@ pub(crate) struct Sheet {
     is_csv: bool,
     columns: Arc<[Column]>,
     bytes: AtomicUsize,
+    lines: AtomicUsize,
+    room_bytes: usize,
 }
 
 impl Sheet {
-    pub(super) fn new(topic: &str, is_csv: bool, columns: Arc<[Column]>) -> Self {
+    pub(super) fn new(topic: &str, is_csv: bool, columns: Arc<[Column]>, room_bytes: usize) -> Self {
         Self {
             topic: topic.to_owned(),
             is_csv,
             columns,
             bytes: AtomicUsize::new(0),
+            lines: AtomicUsize::new(0),
+            room_bytes,
         }
     }
 
     /// Whether a hit has found no room. No later one gets any, so a partition's lines have no gap.
     pub(crate) fn is_full(&self) -> bool {
-        self.bytes.load(Ordering::Relaxed) > BYTES_MAX
+        let bytes = self.bytes.load(Ordering::Relaxed);
+        bytes > BYTES_MAX || bytes + self.lines.load(Ordering::Relaxed) * ROW_BYTES > self.room_bytes
     }
 
     /// What stands before the lines. Excel reads UTF-8 only after a byte order mark.
@@ -65,7 +83,7 @@ impl Sheet {
             .iter()
             .map(|it| HEADER_BYTES + it.key.len() + size(&it.value))
             .sum();
-        if self.is_full() || headers + size(&shown.key) + size(&shown.value) > BYTES_MAX {
+        if self.is_full() || headers + size(&shown.key) + size(&shown.value) > BYTES_MAX.min(self.room_bytes) {
             self.bytes.store(BYTES_MAX + 1, Ordering::Relaxed);
             return None;
         }
@@ -75,6 +93,7 @@ impl Sheet {
             self.json_line(partition, stored, readable)
         };
         self.bytes.fetch_add(line.len(), Ordering::Relaxed);
+        self.lines.fetch_add(1, Ordering::Relaxed);
         (!self.is_full()).then(|| Bytes::from(line))
     }
 
@@ -165,7 +184,12 @@ mod tests {
 
     #[test]
     fn csv_has_what_the_list_shows_and_its_columns() {
-        let sheet = Sheet::new("t", true, Column::parse_all("a.b, value.a.1, absent").unwrap().into());
+        let sheet = Sheet::new(
+            "t",
+            true,
+            Column::parse_all("a.b, value.a.1, absent").unwrap().into(),
+            usize::MAX,
+        );
         let written = line(&sheet, r#"{"a":[{"b":"=x"},{"b":2}]}"#).unwrap();
         assert_eq!(
             String::from_utf8_lossy(&written).replace("\",\"", "|").replace('"', ""),
@@ -176,9 +200,15 @@ mod tests {
 
     #[test]
     fn a_full_file_takes_no_smaller_line() {
-        let sheet = Sheet::new("t", false, Arc::default());
+        let sheet = Sheet::new("t", false, Arc::default(), usize::MAX);
         let size = line(&sheet, "").unwrap().len();
         sheet.bytes.store(BYTES_MAX - size, Ordering::Relaxed);
         assert_eq!((line(&sheet, "longer"), line(&sheet, "")), (None, None));
+    }
+
+    #[test]
+    fn a_file_ends_with_its_room() {
+        let sheet = Sheet::new("t", false, Arc::default(), 10 * ROW_BYTES);
+        assert!((1..10).contains(&std::iter::from_fn(|| line(&sheet, "")).count()));
     }
 }

@@ -4,18 +4,18 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use anyhow::ensure;
+use anyhow::{anyhow, ensure};
 use bytes::Bytes;
-use records::{AbortedFilter, Batch, BatchError, Record, Records, Tail, batches};
+use http_server::Room;
+use records::{AbortedFilter, Batch, Record, Records, Tail, batches};
 
 use super::lane::Direction;
 use super::scan::Rules;
+use super::sizes::{Unopened, records_in};
 use crate::messages::readable::{Label, Readable};
 use crate::messages::row::{Content, Excerpt, KEY_BYTES, Row, Standing};
 use crate::messages::search::{Part, Survey, Unread};
 
-/// The size to which one batch may decompress. A larger batch is listed as unreadable.
-const BATCH_BYTES_MAX: usize = 64 << 20;
 /// The time for searching one batch with schemas. A few bytes of a record may decode to megabytes, and then fail.
 const BATCH_TIME_MAX: Duration = Duration::from_secs(15);
 
@@ -112,15 +112,10 @@ impl Fetched {
     }
 }
 
-/// The records of a batch whose CRC is right.
-pub(super) fn records_of(batch: &Batch) -> Result<Records, BatchError> {
-    batch.check_crc()?;
-    batch.records_within(BATCH_BYTES_MAX)
-}
-
 impl Chunk {
-    /// Scans until the chunk ends, `rows_max` records have matched, or `bytes_max` bytes are decompressed.
-    pub(super) fn scan(&self, rules: &Rules, rows_max: usize, bytes_max: u64) -> Scanned {
+    /// Scans until the chunk ends, `rows_max` records have matched, `bytes_max` bytes are decompressed, or a batch
+    /// finds no `memory` now.
+    pub(super) fn scan(&self, rules: &Rules, rows_max: usize, bytes_max: u64, memory: &Room) -> Scanned {
         let direction = rules.direction;
         let mut data = self.fetched.data_batches();
         if direction == Direction::Backward {
@@ -142,6 +137,18 @@ impl Chunk {
                 scanned.is_cut = true;
                 return scanned;
             }
+            let records = match records_in(memory, &batch) {
+                Ok(records) => Ok(records),
+                Err(Unopened::Crowded) => {
+                    scanned.is_cut = true;
+                    return scanned;
+                }
+                Err(Unopened::TooLarge { bytes, reason }) => {
+                    scanned.bytes += bytes as u64;
+                    Err(anyhow!(reason))
+                }
+                Err(Unopened::Damaged(error)) => Err(error.into()),
+            };
             let row = |offset, timestamp, content| Row {
                 partition: self.partition,
                 offset,
@@ -154,7 +161,7 @@ impl Chunk {
             let before = scanned.position;
             scanned.position = direction.far(&offsets);
             scanned.frontier = Some(header.largest_timestamp().0);
-            match matches_in(&batch, &offsets, rules, room, &mut scanned) {
+            match records.and_then(|records| matches_in(&batch, records, &offsets, rules, room, &mut scanned)) {
                 Ok(found) => {
                     if found.len() == room
                         && let Some((last, _)) = found.back()
@@ -197,16 +204,12 @@ impl Chunk {
 /// the decompressed size and what is unread to `scanned`.
 fn matches_in(
     batch: &Batch,
+    records: Records,
     offsets: &Range<i64>,
     rules: &Rules,
     room: usize,
     scanned: &mut Scanned,
 ) -> anyhow::Result<VecDeque<(Record, Unread)>> {
-    let records = records_of(batch).inspect_err(|error| {
-        if matches!(error, BatchError::DecompressedTooLarge { .. }) {
-            scanned.bytes += BATCH_BYTES_MAX as u64;
-        }
-    })?;
     let payload = records.remaining();
     scanned.bytes += payload.len() as u64;
     let mut found = VecDeque::new();

@@ -81,12 +81,15 @@ pub(super) enum Miss {
     Lasting(String),
     /// Retention has deleted the offset. The log now starts here.
     StartsAt(i64),
+    /// There was no memory for a response of this size.
+    Crowded(usize),
 }
 
 impl fmt::Display for Miss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Passing(reason) | Self::Lasting(reason) => f.write_str(reason),
+            Self::Crowded(_) => f.write_str("the console lacks memory for the response"),
             Self::StartsAt(_) => f.write_str("the log no longer has this offset"),
         }
     }
@@ -211,6 +214,7 @@ impl Lane {
     /// Takes the failure of a Fetch. No chunk of this lane may be waiting for its scan.
     pub(super) fn on_miss(&mut self, ask: &Ask, miss: Miss) {
         match miss {
+            Miss::Crowded(_) => {}
             Miss::StartsAt(start) if start > ask.from => self.seek(Direction::Forward, start),
             Miss::StartsAt(_) | Miss::Passing(_) if self.failures + 1 < FAILURES_MAX => self.failures += 1,
             miss => self.trouble = Some(miss.to_string()),

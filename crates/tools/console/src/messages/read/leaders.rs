@@ -2,16 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use admin::error_advice::accepted;
 use admin::explain::causes;
 use admin::schemas::Decoder;
 use client::{
-    EARLIEST, FETCH_WITH_NAMES, Isolation, aborted_in, fetch_partition, fetch_request, fetched_in, lacks_records,
-    offsets_in, offsets_request,
+    Admits, EARLIEST, FETCH_WITH_NAMES, Isolation, aborted_in, fetch_partition, fetch_request, fetched_in,
+    lacks_records, offsets_in, offsets_request,
 };
 use futures::{StreamExt as _, stream};
+use http_server::{Purpose, Room};
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 use types::{ErrorCode, Uuid};
 use wire::messages::FetchResponse;
@@ -143,7 +146,16 @@ impl Leaders {
     }
 
     /// Fetches from all leaders. The error is a refusal that concerns the whole topic.
-    pub(super) async fn fetch(&mut self, asks: Vec<Ask>) -> Answer<Answers> {
+    ///
+    /// A broker's first batch may exceed what is asked for. So `room` follows the responses, and ends with their size.
+    pub(super) async fn fetch(&mut self, asks: Vec<Ask>, room: &Room) -> Answer<Answers> {
+        let received_bytes = Mutex::new(0);
+        let admits = |bytes: usize| {
+            let mut received = received_bytes.lock();
+            let is_admitted = room.try_grow(*received + bytes);
+            *received += if is_admitted { bytes } else { 0 };
+            is_admitted
+        };
         let mut requests: BTreeMap<(i32, bool), Vec<Ask>> = BTreeMap::new();
         for ask in asks {
             let leader = self.leader_of(ask.partition);
@@ -151,9 +163,10 @@ impl Leaders {
         }
         let mut calls = Vec::new();
         for ((leader, is_stable), asks) in requests {
-            calls.push(self.fetch_from(leader, asks, is_stable));
+            calls.push(self.fetch_from(leader, asks, is_stable, &admits));
         }
         let results: Vec<_> = stream::iter(calls).buffer_unordered(REQUESTS_MAX).collect().await;
+        room.set(*received_bytes.lock());
         let mut answers = Answers::new();
         for result in results {
             answers.extend(result?);
@@ -194,7 +207,7 @@ impl Leaders {
     ) -> BTreeMap<i32, Result<(i64, i64), Miss>> {
         let asked = Vec::from_iter(partitions.iter().map(|index| (self.topic.as_str(), *index, None)));
         let request = offsets_request(asked, timestamp, isolation).with_timeout_ms(OFFSETS_WAIT.as_millis() as i32);
-        let response = self.call(leader, &request, i16::MAX, OFFSETS_WAIT).await;
+        let response = self.call(leader, &request, i16::MAX, OFFSETS_WAIT, None).await;
         let miss = response.as_ref().err().cloned().unwrap_or_else(|| left_out(leader));
         let mut answers: BTreeMap<_, _> = partitions.iter().map(|index| (*index, Err(miss.clone()))).collect();
         for (_, partition) in response.iter().flat_map(offsets_in) {
@@ -208,7 +221,7 @@ impl Leaders {
         answers
     }
 
-    async fn fetch_from(&self, leader: i32, asks: Vec<Ask>, is_stable: bool) -> Answer<Answers> {
+    async fn fetch_from(&self, leader: i32, asks: Vec<Ask>, is_stable: bool, admits: Admits<'_>) -> Answer<Answers> {
         let bytes = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
         let asked = |ask: &Ask| fetch_partition(ask.partition, ask.from, bytes(ask.max_bytes));
         let isolation = if is_stable {
@@ -217,10 +230,28 @@ impl Leaders {
             Isolation::Uncommitted
         };
         let request = fetch_request(&self.topic, asks.iter().map(asked).collect(), isolation);
-        match self.call(leader, &request, FETCH_WITH_NAMES, FETCH_WAIT).await {
-            Ok(response) => self.answers_in(response, leader, asks),
-            Err(miss) => Ok(asks.into_iter().map(|ask| (ask, Err(miss.clone()))).collect()),
-        }
+        let refused_bytes = AtomicUsize::new(0);
+        let admits = |bytes: usize| {
+            refused_bytes.store(if admits(bytes) { 0 } else { bytes }, Ordering::Relaxed);
+            refused_bytes.load(Ordering::Relaxed) == 0
+        };
+        let response = self
+            .call(leader, &request, FETCH_WITH_NAMES, FETCH_WAIT, Some(&admits))
+            .await;
+        let refused_bytes = refused_bytes.load(Ordering::Relaxed);
+        let shortage = self.viewer.share.memory.shortage(Purpose::Fetched, refused_bytes);
+        let (mut first, others) = match response {
+            Ok(response) => return self.answers_in(response, leader, asks),
+            // Only the first partition of a request gets more than it has asked for.
+            Err(_) if shortage.is_lasting() => {
+                let reason = format!("the next batch is too large. {shortage}");
+                (Some(Miss::Lasting(reason)), Miss::Crowded(0))
+            }
+            Err(_) if refused_bytes > 0 => (None, Miss::Crowded(refused_bytes)),
+            Err(miss) => (None, miss),
+        };
+        let missed = |ask| (ask, Err(first.take().unwrap_or_else(|| others.clone())));
+        Ok(asks.into_iter().map(missed).collect())
     }
 
     fn answers_in(&self, response: FetchResponse, leader: i32, asks: Vec<Ask>) -> Answer<Answers> {
@@ -261,13 +292,14 @@ impl Leaders {
         request: &R,
         version_max: i16,
         wait: Duration,
+        admits: Option<Admits<'_>>,
     ) -> Result<R::Response, Miss> {
         if leader < 0 {
             return Err(Miss::Passing(NO_LEADER.to_owned()));
         }
         let brokers = self.viewer.brokers().await;
         let mut brokers = brokers.map_err(|problem| Miss::Lasting(problem.to_string()))?;
-        match timeout(wait, brokers.call_up_to(leader, request, version_max)).await {
+        match timeout(wait, brokers.call_admitting(leader, request, version_max, admits)).await {
             Ok(response) => response.map_err(|error| Miss::Passing(causes(&error))),
             Err(_) => Err(Miss::Lasting(format!(
                 "broker {leader} did not respond within {wait:?}"

@@ -1,7 +1,7 @@
 //! Reads the records of a topic with Fetch, in either direction, merged over partitions.
 //!
 //! `scan`, `lane` and `chunk` decide without a socket or a clock, except where a chunk has records with schemas.
-//! `leaders` sends requests, and `reader` joins both.
+//! `leaders` sends requests, and `reader` joins both. `sizes` divides the memory.
 //!
 //! - LISTING-1: within a partition, rows come in the order of their offsets. Timestamps only choose among partitions.
 //! - LISTING-2: a scan may stop at any time. Its cursor then divides each partition into offsets that were listed or
@@ -16,6 +16,7 @@ mod leaders;
 mod reader;
 mod record;
 mod scan;
+mod sizes;
 #[cfg(test)]
 mod tests;
 

@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use client::{EARLIEST, Isolation, LATEST};
+use http_server::{Purpose, Room};
 use tokio::time::{Instant, timeout_at};
 
 use super::chunk::Scanned;
 use super::cursor::Cursor;
-use super::lane::{Direction, Lane};
+use super::lane::{Ask, Direction, Lane, Miss};
 use super::leaders::{Leaders, Listed};
-use super::scan::{Listing, Rules, Scan, Work};
+use super::scan::{Listing, ROUND_BYTES, Rules, Scan, Work};
+use super::sizes::{ROW_BYTES, round_bytes, scan_bytes, waiting_rows};
 use crate::problem::Answer;
 use crate::shares::{self, Share};
 
@@ -48,14 +50,33 @@ impl Start {
 pub(crate) struct Reader {
     leaders: Leaders,
     scan: Scan,
+    /// The room of the rows, from the first round on.
+    rows: Option<Room>,
+    /// The room of the chunks that wait for their scan.
+    chunks: Option<Room>,
+    /// The largest response that the last round had no memory for.
+    refused_bytes: usize,
+    /// The largest room that a scan has needed.
+    scan_bytes: usize,
 }
 
 impl Reader {
+    fn new(leaders: Leaders, scan: Scan) -> Self {
+        Self {
+            scan_bytes: scan_bytes(&leaders.viewer.share.memory),
+            leaders,
+            scan,
+            rows: None,
+            chunks: None,
+            refused_bytes: 0,
+        }
+    }
+
     /// Reads exactly these lanes.
     pub(crate) fn over(leaders: Leaders, mut rules: Rules, lanes: Vec<Lane>) -> Self {
         rules.decoder = Some(Arc::clone(&leaders.decoder));
         let scan = Scan::new(rules, lanes, Listing::default());
-        Self { leaders, scan }
+        Self::new(leaders, scan)
     }
 
     /// Finds the offsets of a list that begins at `start`, and has come as far as `origin`. Each partition ends before
@@ -117,7 +138,7 @@ impl Reader {
             }
         }
         let scan = Scan::new(rules, lanes, listing);
-        Self { leaders, scan }
+        Self::new(leaders, scan)
     }
 
     /// Reads for about `slice`, and at most until `deadline` or `bytes_max` bytes in all. Returns whether another call
@@ -156,12 +177,45 @@ impl Reader {
     }
 
     async fn round(&mut self, bytes_left: u64) -> Answer<()> {
-        let asks = self.scan.plan(usize::try_from(bytes_left).unwrap_or(usize::MAX));
         let share = Arc::clone(&self.leaders.viewer.share);
-        let (scanned, answers) = tokio::join!(scan(&share, self.scan.take_work()), self.leaders.fetch(asks));
+        let memory = &share.memory;
+        if self.rows.is_none() {
+            let bytes = self.scan.limit_rows(waiting_rows(memory)) * ROW_BYTES;
+            let bytes = bytes.min(memory.bytes_max(Purpose::Rows));
+            self.rows = Some(memory.reserve(Purpose::Rows, bytes).await?);
+        }
+        let (asks, room) = self.plan(bytes_left).await?;
+        let scanning = scan(&share, self.scan.take_work(), self.chunks.take(), &mut self.scan_bytes);
+        let (scanned, answers) = tokio::join!(scanning, self.leaders.fetch(asks, &room));
         self.scan.on_scanned(scanned?);
-        self.scan.on_fetched(answers?);
+        let answers = answers?;
+        let refused = answers.iter().map(|(_, answer)| match answer {
+            Err(Miss::Crowded(bytes)) => *bytes,
+            _ => 0,
+        });
+        self.refused_bytes = refused.max().unwrap_or(0);
+        self.scan.on_fetched(answers);
+        self.chunks = self.scan.has_work().then_some(room);
         Ok(())
+    }
+
+    /// The next Fetches with their room. A reader that still has chunks doesn't wait, but leaves out reading ahead.
+    async fn plan(&self, bytes_left: u64) -> Answer<(Vec<Ask>, Room)> {
+        let memory = &self.leaders.viewer.share.memory;
+        let round_bytes = round_bytes(memory).min(ROUND_BYTES);
+        let mut asks = self.scan.plan(bytes_left.min(round_bytes as u64) as usize);
+        for ask in &mut asks {
+            ask.max_bytes = ask.max_bytes.min(round_bytes);
+        }
+        let bytes = self.refused_bytes.max(asks.iter().map(|ask| ask.max_bytes).sum());
+        if !self.scan.has_work() {
+            return Ok((asks, memory.reserve(Purpose::Fetched, bytes).await?));
+        }
+        let room = memory.room(Purpose::Fetched);
+        if !asks.is_empty() && !room.try_grow(bytes) {
+            asks.clear();
+        }
+        Ok((asks, room))
     }
 }
 
@@ -185,20 +239,32 @@ impl Asking<'_> {
     }
 }
 
-async fn scan(share: &Arc<Share>, work: Work) -> Answer<Vec<Scanned>> {
+/// Scans in a room of `bytes`, and notes there what the next scan needs.
+async fn scan(share: &Arc<Share>, work: Work, chunks: Option<Room>, bytes: &mut usize) -> Answer<Vec<Scanned>> {
     if work.is_empty() {
         return Ok(Vec::new());
     }
-    on_scanner(share, move || work.run()).await
+    let run = move |room: Room| {
+        let _chunks = chunks;
+        (work.run(&room), room.bytes().max(room.refused_bytes()))
+    };
+    let scanned;
+    (scanned, *bytes) = on_scanner(share, *bytes, run).await?;
+    Ok(scanned)
 }
 
-/// Runs work that may take long on a thread of its own.
+/// Runs work that may take long on a thread of its own, with a room of at least `bytes`.
 pub(crate) async fn on_scanner<T: Send + 'static>(
     share: &Arc<Share>,
-    work: impl FnOnce() -> T + Send + 'static,
+    bytes: usize,
+    work: impl FnOnce(Room) -> T + Send + 'static,
 ) -> Answer<T> {
     let permit = share.take(shares::Work::Scan).await;
-    // The thread keeps the permit, because it runs on when the request is cancelled.
-    let task = tokio::task::spawn_blocking(move || (work(), drop(permit)).0);
+    let room = share
+        .memory
+        .reserve(Purpose::Work, bytes.max(scan_bytes(&share.memory)))
+        .await?;
+    // The thread keeps the permit and the room, because it runs on when the request is cancelled.
+    let task = tokio::task::spawn_blocking(move || (work(room), drop(permit)).0);
     Ok(task.await.context("decoding records")?)
 }

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use client::{Isolation, LATEST};
+use http_server::{Purpose, Room};
 use records::{BatchHeader, Record};
 
-use super::chunk::{Fetched, records_of};
+use super::chunk::Fetched;
 use super::lane::{Ask, Miss};
 use super::leaders::Leaders;
 use super::reader::on_scanner;
+use super::sizes::{Unopened, records_in};
 use crate::messages::row::Standing;
 use crate::problem::{Answer, Problem};
 use crate::viewer::Viewer;
@@ -22,6 +24,8 @@ pub(crate) struct Stored {
     pub(crate) standing: Standing,
     /// Whether the record is above the last stable offset.
     pub(crate) is_held_back: bool,
+    /// Counts the batch, whose bytes the record shares.
+    pub(crate) room: Room,
 }
 
 /// Reads the record at exactly this offset, also if its transaction is aborted or open.
@@ -52,8 +56,26 @@ pub(crate) async fn read_record(viewer: &Arc<Viewer>, topic: &str, partition: i3
         is_stable,
         unfetched: offset..offset.saturating_add(1),
     };
-    match leaders.fetch(vec![ask]).await?.pop() {
-        Some((_, Ok(fetched))) => on_scanner(&viewer.share, move || record_in(&fetched, partition, offset)).await?,
+    let mut bytes = 0;
+    let (answer, _fetched) = loop {
+        let room = viewer.share.memory.reserve(Purpose::Fetched, bytes).await?;
+        match leaders.fetch(vec![ask.clone()], &room).await?.pop() {
+            Some((_, Err(Miss::Crowded(refused)))) => bytes = refused,
+            answer => break (answer, room),
+        }
+    };
+    match answer {
+        Some((_, Ok(fetched))) => {
+            let mut bytes = 0;
+            loop {
+                let fetched = fetched.clone();
+                let read = move |room: Room| (record_in(&fetched, partition, offset, &room), room.refused_bytes());
+                match on_scanner(&viewer.share, bytes, read).await? {
+                    (stored, 0) => return stored,
+                    (_, refused) => bytes = refused,
+                }
+            }
+        }
         Some((_, Err(Miss::StartsAt(start)))) if start > offset => Err(Problem::missing(format!(
             "This record has been deleted. Partition {partition} now starts at offset {start}."
         ))),
@@ -62,18 +84,26 @@ pub(crate) async fn read_record(viewer: &Arc<Viewer>, topic: &str, partition: i3
     }
 }
 
-fn record_in(fetched: &Fetched, partition: i32, offset: i64) -> Answer<Stored> {
-    let damaged = |error| Problem::failed(format!("The batch with offset {offset} can't be read: {error}"));
+fn record_in(fetched: &Fetched, partition: i32, offset: i64, room: &Room) -> Answer<Stored> {
+    let damaged = |error: String| Problem::failed(format!("The batch with offset {offset} can't be read: {error}"));
     for (batch, standing) in fetched.data_batches() {
-        for record in records_of(&batch).map_err(damaged)? {
-            let record = record.map_err(damaged)?;
+        let records = records_in(room, &batch).map_err(|unopened| match unopened {
+            Unopened::Crowded => damaged("there is no memory".to_owned()),
+            Unopened::TooLarge { reason, .. } => damaged(reason),
+            Unopened::Damaged(error) => damaged(error.to_string()),
+        })?;
+        let bytes = records.remaining().len();
+        for record in records {
+            let record = record.map_err(|error| damaged(error.to_string()))?;
             if record.offset.0 == offset {
+                room.set(bytes);
                 return Ok(Stored {
                     partition,
                     record,
                     batch: batch.header,
                     standing,
                     is_held_back: fetched.aborted.is_none(),
+                    room: room.clone(),
                 });
             }
         }

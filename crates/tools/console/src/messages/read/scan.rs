@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use admin::schemas::Decoder;
+use http_server::Room;
 
 use super::chunk::{Chunk, Fetched, Scanned};
 use super::cursor::Cursor;
@@ -21,7 +22,7 @@ use crate::messages::search::{Filter, Unread};
 use crate::messages::show_as::ShowAs;
 
 /// The bytes that one round of Fetch requests asks for. A search holds two rounds: it scans one while the next arrives.
-const ROUND_BYTES: usize = 8 << 20;
+pub(super) const ROUND_BYTES: usize = 8 << 20;
 /// The range of one partition's share of a round.
 const CHUNK_BYTES: Range<usize> = 128 << 10..4 << 20;
 /// The bytes that one round may decompress. The rest is fetched again, so a search can stop soon after its limits.
@@ -110,11 +111,11 @@ impl Work {
         self.chunks.is_empty()
     }
 
-    pub(super) fn run(self) -> Vec<Scanned> {
+    pub(super) fn run(self, room: &Room) -> Vec<Scanned> {
         let mut bytes_left = ROUND_SCAN_BYTES;
         let scan = |(chunk, chunks_left): (&Chunk, u64)| {
             // Equal shares keep the partitions side by side.
-            let scanned = chunk.scan(&self.rules, self.rows_per_lane, bytes_left / chunks_left);
+            let scanned = chunk.scan(&self.rules, self.rows_per_lane, bytes_left / chunks_left, room);
             bytes_left = bytes_left.saturating_sub(scanned.bytes);
             scanned
         };
@@ -134,6 +135,7 @@ pub(super) struct Scan {
     lanes: BTreeMap<i32, Lane>,
     chunks: Vec<Chunk>,
     listing: Listing,
+    waiting_rows_max: usize,
 }
 
 impl Scan {
@@ -159,6 +161,16 @@ impl Scan {
             chunks: Vec::new(),
             rules,
             listing,
+            waiting_rows_max: WAITING_ROWS_MAX,
+        }
+    }
+
+    /// Lets fewer rows wait. Returns the most rows that the scan holds, unless a file counts them.
+    pub(super) fn limit_rows(&mut self, waiting_rows_max: usize) -> usize {
+        self.waiting_rows_max = waiting_rows_max.min(WAITING_ROWS_MAX);
+        match self.rules.sheet {
+            Some(_) => 0,
+            None => self.lanes.len() * self.rows_per_lane() + self.rules.rows_max,
         }
     }
 
@@ -301,7 +313,7 @@ impl Scan {
     }
 
     fn rows_per_lane(&self) -> usize {
-        let share = WAITING_ROWS_MAX / self.lanes.len().max(1);
+        let share = self.waiting_rows_max / self.lanes.len().max(1);
         share.max(WAITING_ROWS_MIN).min(self.rows_left())
     }
 }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use http_server::{HttpMemory, Purpose};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -16,6 +17,7 @@ use super::chunk::Fetched;
 use super::lane::{Ask, Miss};
 use super::leaders::Answers;
 use super::scan::Scan;
+use super::sizes::scan_bytes;
 use super::{Cursor, Direction, Lane, Listing, Rules};
 use crate::messages::row::{Row, Standing};
 use crate::messages::search::{Filter, Unread};
@@ -216,7 +218,17 @@ fn scan_of(logs: &[Log], rules: &Rules, origin: Cursor) -> Scan {
 }
 
 /// Runs one page for at most `rounds` rounds. `fails` decides which partitions fail in a round.
-fn page(mut scan: Scan, logs: &[Log], rounds: usize, mut fails: impl FnMut(i32) -> bool) -> Listing {
+fn page(scan: Scan, logs: &[Log], rounds: usize, fails: impl FnMut(i32) -> bool) -> Listing {
+    page_in(&HttpMemory::fixed(1 << 30), scan, logs, rounds, fails)
+}
+
+fn page_in(
+    memory: &HttpMemory,
+    mut scan: Scan,
+    logs: &[Log],
+    rounds: usize,
+    mut fails: impl FnMut(i32) -> bool,
+) -> Listing {
     for _ in 0..rounds {
         if scan.is_finished() {
             break;
@@ -228,7 +240,9 @@ fn page(mut scan: Scan, logs: &[Log], rounds: usize, mut fails: impl FnMut(i32) 
             let failure = fails(ask.partition).then(|| Miss::Passing("no leader".to_owned()));
             answers.push((ask, failure.map_or(fetched, Err)));
         }
-        let scanned = scan.take_work().run();
+        let room = memory.room(Purpose::Work);
+        room.set(scan_bytes(memory));
+        let scanned = scan.take_work().run(&room);
         scan.on_scanned(scanned);
         scan.on_fetched(answers);
     }
@@ -364,4 +378,35 @@ fn the_newest_page_of_a_long_log_takes_one_small_fetch() {
     let listing = page(scan, &logs, 2, |_| false);
     assert_eq!((listing.rows.len(), listing.rows[0].offset), (50, 9_999));
     assert!(listing.fetched_bytes < 4_000, "{}", listing.fetched_bytes);
+}
+
+#[test]
+fn a_large_batch_waits_for_memory_and_one_that_never_fits_is_a_row_of_the_search() {
+    let mut log = Log::default();
+    for bytes in [10, 200_000, 300_000, 10] {
+        let record = NewRecord::new(TimestampMs(0), "key", vec![b'x'; bytes]);
+        log.append(vec![record], None, Compression::Zstd, |_| true);
+    }
+    let (logs, memory) = ([log], HttpMemory::of_node(|| 1 << 20));
+    let search = || {
+        let scan = scan_of(&logs, &rules(Direction::Forward, "x", false, 50), Cursor::default());
+        page_in(&memory, scan, &logs, 20, |_| false)
+    };
+    let others = memory.room(Purpose::Work);
+    others.set(600_000);
+    let crowded = search();
+    assert_eq!((crowded.rows.len(), crowded.next().unwrap().0[&0]), (1, 1));
+    drop(others);
+    let rows = search().rows;
+    assert_eq!(
+        Vec::from_iter(rows.iter().map(|row| row.content.is_ok())),
+        [true, true, false, true]
+    );
+    assert!(
+        rows[2]
+            .content
+            .as_ref()
+            .unwrap_err()
+            .contains("klamm.memory.limit.bytes")
+    );
 }

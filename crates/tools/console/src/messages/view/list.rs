@@ -9,7 +9,7 @@ use super::status::{live_status, notes, progress};
 use super::toolbar::{syntax, toolbar};
 use crate::command_line::CommandLine;
 use crate::messages::columns::Column;
-use crate::messages::export::{BYTES_MAX, FORMAT, ROWS_MAX};
+use crate::messages::export::{FORMAT, ROWS_MAX, bytes_max};
 use crate::messages::read::{Listing, Start};
 use crate::messages::wish::{AT, COLUMNS, Mistake, WAIT, Wish};
 use crate::problem::Problem;
@@ -90,7 +90,7 @@ impl List<'_> {
             // The script doesn't ask for the feed of a complete list again.
             @if !self.wish.is_live { span hidden data-complete {} }
             @if self.listing.rows.is_empty() { (self.empty()) }
-            @if !self.wish.is_live && !self.listing.rows.is_empty() { (downloads(url)) }
+            @if !self.wish.is_live && !self.listing.rows.is_empty() { (downloads(url, bytes_max(&self.visit.viewer.share.memory))) }
             @if next.is_some() || is_later_page {
                 nav.pages aria-label="Pages of messages" {
                     @if is_later_page { a.button href=(url.without(AT)) data-top { (Icon::Left) (first) } }
@@ -150,14 +150,14 @@ impl List<'_> {
     }
 }
 
-fn downloads(page: &Url) -> Markup {
+fn downloads(page: &Url, bytes_max: usize) -> Markup {
     let file = page.without(AT).at("/download");
     html! {
         div.downloads {
             a.button href=(file.with(FORMAT, "jsonl")) { (Icon::Download) "JSON lines" }
             a.button href=(file.with(FORMAT, "csv")) { (Icon::Download) "CSV" }
             span.muted {
-                "All pages, up to " (format::plural(ROWS_MAX, "record")) " or " (BYTES_MAX / 1_000_000) " MB. "
+                "All pages, up to " (format::plural(ROWS_MAX, "record")) " or " (bytes_max.div_ceil(1_000_000)) " MB. "
                 "The file's name says if it is incomplete."
             }
         }

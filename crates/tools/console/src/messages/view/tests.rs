@@ -33,6 +33,7 @@ fn stored(value: Option<&[u8]>) -> Stored {
         batch: batch.header,
         standing: Standing::Aborted,
         is_held_back: false,
+        room: http_server::HttpMemory::fixed(0).room(http_server::Purpose::Work),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use config::MemoryShare;
 use metadata::schemas::{PROTECTED, SCHEMAS_TOPIC, is_registrys};
 use partition::Acks;
 use records::{AppendRules, Batch, DECOMPRESSED_BYTES_CEILING, RecordView};
@@ -140,7 +141,10 @@ impl SchemaGate<'_> {
     ) -> Option<Inspection> {
         let (broker, settings) = (self.broker, check.named.settings);
         let (known, mut answers, mut has_failed) = (&broker.apis.schemas, BTreeMap::new(), false);
-        known.tidy(self.schemas_topic());
+        known.tidy(
+            self.schemas_topic(),
+            broker.shared.budgets.limit.bytes_for(MemoryShare::Schemas),
+        );
         for id in check.named.ids() {
             let is_doubt = doubted.contains(&id);
             let answer = match known.trusted(&broker.registry, id, self.arrived) {

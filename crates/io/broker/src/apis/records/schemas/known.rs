@@ -4,19 +4,20 @@
 //! because the schema may have been registered in between (SCH-2).
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use registry::Registry;
-use schema::Schema;
 use schema::framing::SchemaId;
 use schema_check::{Answer, Registered};
 use subjects::Found;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 use types::TopicId;
+
+use super::parsed::{Known, ParsedMemory};
 
 /// After this time, the use of a schema asks again in the background. So a deleted version stops passing.
 const RENEW_AFTER: Duration = Duration::from_secs(10);
@@ -28,62 +29,10 @@ const QUESTIONS_MAX: usize = 4;
 const PAUSE: Duration = Duration::from_millis(20);
 /// A question that hasn't got a place in this time is dropped.
 const QUEUE_WAIT: Duration = Duration::from_secs(3);
-/// The limit for the texts of the remembered schemas.
+/// The most that the texts of the remembered schemas take. They get at most a quarter of the memory for schemas.
 const BYTES_MAX: usize = 32 << 20;
-/// The limit for what parsed schemas hold beyond the size of their texts, such as compiled patterns.
-const EXTRA_BYTES_MAX: usize = 256 << 20;
 /// What an answer counts without its texts.
 const ENTRY_BYTES: usize = 1 << 10;
-
-/// A schema, which is parsed at its first use on a check thread.
-#[derive(Debug)]
-struct Known {
-    /// Its subjects are sorted.
-    found: Found,
-    parsed: OnceLock<Option<Arc<dyn Schema>>>,
-    extra_total: Arc<AtomicUsize>,
-}
-
-impl Known {
-    fn extra_bytes(&self) -> usize {
-        self.parsed
-            .get()
-            .and_then(Option::as_ref)
-            .map_or(0, |schema| schema.extra_bytes())
-    }
-}
-
-impl Drop for Known {
-    fn drop(&mut self) {
-        self.extra_total.fetch_sub(self.extra_bytes(), Ordering::Relaxed);
-    }
-}
-
-impl Registered for Known {
-    fn is_version_of(&self, subject: &str) -> bool {
-        self.found
-            .subjects
-            .binary_search_by(|own| own.as_str().cmp(subject))
-            .is_ok()
-    }
-
-    fn schema(&self) -> Option<&dyn Schema> {
-        if self.parsed.get().is_none() && self.extra_total.load(Ordering::Relaxed) > EXTRA_BYTES_MAX {
-            return None;
-        }
-        let parse = || match self.found.parse() {
-            Ok(schema) => {
-                self.extra_total.fetch_add(schema.extra_bytes(), Ordering::Relaxed);
-                Some(schema)
-            }
-            Err(error) => {
-                tracing::warn!(id = self.found.id, ?error, "a stored schema can't be parsed");
-                None
-            }
-        };
-        self.parsed.get_or_init(parse).as_deref()
-    }
-}
 
 #[derive(Debug)]
 struct Entry {
@@ -114,8 +63,9 @@ struct Entries {
     topic: Option<TopicId>,
     by_id: BTreeMap<SchemaId, Entry>,
     bytes: usize,
-    /// The extra bytes of all parsed schemas, also of those that only a running check still holds.
-    extra_total: Arc<AtomicUsize>,
+    bytes_max: usize,
+    /// It also counts the schemas that only a running check still holds.
+    parsed: Arc<ParsedMemory>,
 }
 
 impl Entries {
@@ -129,15 +79,9 @@ impl Entries {
             let same = before
                 .and_then(|before| before.known.clone())
                 .filter(|known| known.found == found);
-            same.unwrap_or_else(|| {
-                Arc::new(Known {
-                    found,
-                    parsed: OnceLock::new(),
-                    extra_total: Arc::clone(&self.extra_total),
-                })
-            })
+            same.unwrap_or_else(|| Known::new(found, &self.parsed))
         });
-        if self.bytes > BYTES_MAX {
+        if self.bytes > self.bytes_max {
             self.shrink();
         }
         let entry = Entry {
@@ -151,6 +95,24 @@ impl Entries {
         registered
     }
 
+    /// After a refusal or a smaller limit, drops the parsed forms that were unused for longest. The texts stay.
+    fn make_room_to_parse(&mut self, size_bytes: usize) {
+        self.parsed.size_bytes.store(size_bytes, Relaxed);
+        let wanted = self.parsed.wanted_bytes.swap(0, Relaxed);
+        let mut needed = self.parsed.used_bytes.load(Relaxed) + wanted;
+        if needed <= size_bytes {
+            return;
+        }
+        let mut entries = Vec::from_iter(self.by_id.values_mut());
+        entries.sort_unstable_by_key(|entry| entry.renewed);
+        for known in entries.into_iter().filter_map(|entry| entry.known.as_mut()) {
+            if needed > size_bytes / 4 * 3 && known.parsed_bytes() > 0 {
+                needed = needed.saturating_sub(known.parsed_bytes());
+                *known = Known::new(known.found.clone(), &self.parsed);
+            }
+        }
+    }
+
     /// Forgets a quarter: first the unknown ids, then the schemas that were unused for longest.
     fn shrink(&mut self) {
         let mut order: Vec<_> = self
@@ -160,7 +122,7 @@ impl Entries {
             .collect();
         order.sort_unstable();
         for (.., id) in order {
-            if self.bytes > BYTES_MAX / 4 * 3 {
+            if self.bytes > self.bytes_max / 4 * 3 {
                 self.bytes -= self.by_id.remove(&id).map_or(0, |entry| entry.bytes());
             }
         }
@@ -187,7 +149,10 @@ pub(crate) struct KnownSchemas {
 impl Default for KnownSchemas {
     fn default() -> Self {
         Self {
-            entries: Mutex::default(),
+            entries: Mutex::new(Entries {
+                bytes_max: BYTES_MAX,
+                ..Entries::default()
+            }),
             places: Semaphore::new(QUESTIONS_MAX),
         }
     }
@@ -195,18 +160,15 @@ impl Default for KnownSchemas {
 
 impl KnownSchemas {
     /// Forgets all answers if `_schemas` was created anew, because it then gives their ids to other schemas.
-    /// Frees the parsed patterns if they are above their limit.
-    pub(super) fn tidy(&self, topic: Option<TopicId>) {
+    /// Adapts to the present size of the memory for schemas. Each check begins with this.
+    pub(super) fn tidy(&self, topic: Option<TopicId>, share_bytes: usize) {
         let mut entries = self.entries.lock();
         if entries.topic != topic {
             entries.by_id.clear();
             (entries.topic, entries.bytes) = (topic, 0);
-        } else if entries.extra_total.load(Ordering::Relaxed) > EXTRA_BYTES_MAX {
-            entries
-                .by_id
-                .retain(|_, entry| entry.known.as_ref().is_none_or(|known| known.extra_bytes() == 0));
-            entries.bytes = entries.by_id.values().map(Entry::bytes).sum();
         }
+        entries.bytes_max = BYTES_MAX.min(share_bytes / 4);
+        entries.make_room_to_parse(share_bytes - share_bytes / 4);
     }
 
     /// A schema that may be used without a question.
@@ -278,5 +240,59 @@ impl KnownSchemas {
             }
         });
         replied
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use schema::Format;
+    use schema::framing::Payload;
+
+    use super::*;
+
+    const SHARE_BYTES: usize = 4 << 20;
+
+    fn learn(known: &KnownSchemas, id: i32, text: String) -> Arc<dyn Registered> {
+        let found = Found {
+            id,
+            format: Format::Json,
+            text,
+            imports: Vec::new(),
+            subjects: Vec::new(),
+        };
+        known.tidy(None, SHARE_BYTES);
+        known.learn(SchemaId::Number(id), Some(found), Instant::now()).unwrap()
+    }
+
+    #[test]
+    fn texts_and_patterns_stay_within_the_share_and_each_schema_gets_its_turn() {
+        let known = KnownSchemas::default();
+        for id in 0..60 {
+            let text = format!(r#"{{"pattern": "a{{5000}}", "title": "{}"}}"#, "x".repeat(30_000));
+            let schema = learn(&known, id, text);
+            let retried = (0..3).find(|_| {
+                known.tidy(None, SHARE_BYTES);
+                schema.schema().is_some()
+            });
+            let entries = known.entries.lock();
+            assert!(retried.is_some() && entries.bytes < SHARE_BYTES / 4 + 40_000);
+            assert!((100_000..=SHARE_BYTES / 4 * 3).contains(&entries.parsed.used_bytes.load(Relaxed)));
+        }
+        assert!(
+            learn(&known, 60, r#"{"pattern": "a{200000}"}"#.to_owned())
+                .schema()
+                .is_none()
+        );
+    }
+
+    #[test]
+    fn a_record_whose_tree_can_never_fit_is_refused_with_the_limit() {
+        let schema = learn(&KnownSchemas::default(), 1, "{}".to_owned());
+        let check = |objects| {
+            let record = format!("[{}0]", r#"{"a":1},"#.repeat(objects));
+            schema.check(Payload::after_prefix(record.as_bytes())).unwrap()
+        };
+        check(1_000).unwrap();
+        assert!(check(10_000).unwrap_err().problem.contains("klamm.memory.limit.bytes"));
     }
 }

@@ -5,6 +5,7 @@
 mod gate;
 mod known;
 mod misfits;
+mod parsed;
 #[cfg(test)]
 mod tests;
 
