@@ -6,6 +6,7 @@
 //! * LAYER-3: crates/logic is pure ([`crate::purity`]).
 //! * LAYER-5: tests compile each outside crate with one set of features ([`crate::workspace_hack`]).
 //! * LAYER-6: only tests depend on crates/testing.
+//! * LAYER-7: a node reserves the memory for each decompression ([`crate::decompression`]).
 //!
 //! It also checks that each invariant id has one meaning ([`crate::invariant_ids`]).
 
@@ -40,6 +41,7 @@ pub(crate) fn layers(root: &Path) -> anyhow::Result<()> {
     let mut files = sources(root, "crates")?;
     for file in &files {
         violations.extend(check_names(file, &doors));
+        violations.extend(crate::decompression::unreserved_calls(file));
     }
     files.extend(sources(root, "xtask")?);
     let promises =

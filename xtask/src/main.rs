@@ -17,6 +17,7 @@ mod cargo;
 mod chaos;
 mod columns;
 mod compat;
+mod decompression;
 mod docs;
 mod file_length;
 mod invariant_ids;

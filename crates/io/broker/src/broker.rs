@@ -158,7 +158,8 @@ impl Broker {
 
         let replication = Arc::new(ReplicationServer::new(Arc::clone(&replicas), identity.clone()));
         let push_bytes = config.network.telemetry_max_bytes as usize;
-        let telemetry = ClientTelemetry::new(push_bytes, Arc::clone(&shared.steady), replicas.pool().clone());
+        let (pool, decoders) = (replicas.pool().clone(), shared.budgets.decoders.clone());
+        let telemetry = ClientTelemetry::new(push_bytes, Arc::clone(&shared.steady), pool, decoders);
         let node = Arc::new(NodeContext {
             config: Arc::clone(config),
             shared,

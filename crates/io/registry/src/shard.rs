@@ -60,7 +60,7 @@ impl Snapshot {
             if batch.header.is_control() {
                 continue;
             }
-            for record in batch.records()? {
+            for record in batch.stream(partition.decoders()) {
                 let record = record?;
                 let key = record.key.as_deref().unwrap_or_default();
                 if record.offset >= from

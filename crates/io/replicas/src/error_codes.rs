@@ -85,6 +85,7 @@ impl KafkaError for BatchError {
             Self::UnsupportedCompression(_) | Self::ZstdInOldRequest => ErrorCode::UnsupportedCompressionType,
             Self::MessageTooLarge { .. }
             | Self::RequestDecompressedTooLarge { .. }
+            | Self::NeedsMemory { .. }
             | Self::RecompressedTooLarge { .. }
             | Self::DecompressedTooLarge { .. } => ErrorCode::MessageTooLarge,
             Self::RefusedRecords {

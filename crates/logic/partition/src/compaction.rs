@@ -13,7 +13,7 @@
 use std::hash::BuildHasher;
 
 use bytes::Bytes;
-use records::{Batch, BatchBuilder, BatchError, BatchHeader, Record};
+use records::{Batch, BatchBuilder, BatchError, BatchHeader, Decoders, Record};
 use types::{Offset, TimestampMs};
 
 pub use crate::last_offsets::{LastOffsets, bytes_for_keys};
@@ -31,6 +31,8 @@ pub struct CompactionPass<S> {
     pub delete_retention_ms: i64,
     /// Whether all replicas are in the ISR. If not, the pass keeps all tombstones.
     pub all_in_sync: bool,
+    /// The memory for decompression.
+    pub decoders: Decoders,
 }
 
 /// What compaction does with one batch.
@@ -90,9 +92,8 @@ impl<S: BuildHasher + Clone> CompactionPass<S> {
         };
         // Decode the records twice, to count and then to copy them. Storing them in between would need memory for the
         // whole batch.
-        let records = batch.records()?;
         let (mut kept, mut tombstones) = (0, false);
-        for record in records.clone() {
+        for record in batch.stream(&self.decoders) {
             let record = record?;
             if is_kept(&record) {
                 tombstones |= record.value.is_none();
@@ -111,13 +112,12 @@ impl<S: BuildHasher + Clone> CompactionPass<S> {
             let horizon = self.now.0.saturating_add(self.delete_retention_ms);
             rewritten = rewritten.delete_horizon(TimestampMs(horizon));
         }
-        for record in records {
-            let record = record?;
-            if is_kept(&record) {
-                rewritten.retain(&record);
-            }
-        }
-        Ok(Compacted::Rewritten(rewritten.finish()?))
+        let records = || {
+            batch
+                .stream(&self.decoders)
+                .filter(|record| record.as_ref().map_or(true, is_kept))
+        };
+        Ok(Compacted::Rewritten(rewritten.finish_retaining(records)?))
     }
 }
 
@@ -164,6 +164,7 @@ mod tests {
             now,
             delete_retention_ms: 1000,
             all_in_sync: true,
+            decoders: Decoders::UNLIMITED,
         }
     }
 
@@ -335,7 +336,7 @@ mod tests {
                         prop_assert!(last.note(&record.key.unwrap(), record.offset));
                     }
                 }
-                let pass = CompactionPass { last, end: Offset(end), now, delete_retention_ms: 1000, all_in_sync: true };
+                let pass = CompactionPass { last, end: Offset(end), now, delete_retention_ms: 1000, all_in_sync: true, decoders: Decoders::UNLIMITED };
                 let mut kept = Vec::new();
                 for batch in &batches {
                     match pass.compact(batch, false).unwrap() {
@@ -365,6 +366,7 @@ mod tests {
             now: TimestampMs(0),
             delete_retention_ms: 0,
             all_in_sync: true,
+            decoders: Decoders::UNLIMITED,
         };
         let filler = Batch::parse(&BatchBuilder::new().finish().unwrap()).unwrap();
         assert_eq!(pass.compact(&filler, false).unwrap(), Compacted::Kept);

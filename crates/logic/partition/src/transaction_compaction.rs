@@ -116,7 +116,7 @@ impl TransactionCompaction {
         if header.delete_horizon().is_none() && header.record_count > 0 {
             let horizon = TimestampMs(pass.now.0.saturating_add(pass.delete_retention_ms));
             let mut rewritten = BatchBuilder::retaining(header)?.delete_horizon(horizon);
-            for record in batch.records()? {
+            for record in batch.stream(&pass.decoders) {
                 rewritten.retain(&record?);
             }
             return Ok(Compacted::Rewritten(rewritten.finish()?));

@@ -65,6 +65,7 @@ fn rules(compression: Option<Compression>) -> AppendRules {
     AppendRules {
         max_message_bytes: 1 << 20,
         max_decompressed_record_bytes: usize::MAX,
+        reserved_bytes: usize::MAX,
         compacted: false,
         compression,
         compression_levels: CompressionLevels::default(),

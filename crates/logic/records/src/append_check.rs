@@ -26,6 +26,8 @@ pub struct AppendRules {
     pub max_message_bytes: usize,
     /// `max.decompressed.message.bytes`, the limit for one record of a compressed batch.
     pub max_decompressed_record_bytes: usize,
+    /// The memory that is reserved for decompression. See [`crate::Decoders`].
+    pub reserved_bytes: usize,
     /// Whether `cleanup.policy` contains `compact`. Every record needs a key then.
     pub compacted: bool,
     /// `compression.type`. `None` keeps the producer's codec.
@@ -55,7 +57,7 @@ pub struct CheckedRecords {
 
 impl AppendRules {
     /// The most bytes to which a batch of this size may decompress. Compacted topics have the lowest limit, because
-    /// compaction holds a whole batch in memory and changes its size.
+    /// compaction changes a batch's size.
     #[must_use]
     pub fn decompression_limit(&self, batch_bytes: usize) -> usize {
         if self.compacted {
@@ -140,7 +142,8 @@ impl Batch {
         visitor: Option<Visitor<'_>>,
     ) -> Result<CheckedRecords, BatchError> {
         let (sent, payload) = (self.header.compression()?, self.payload_bytes());
-        let (largest_timestamp, plain_bytes, is_unusual) = match Unpacker::new(sent, payload, *allowance)? {
+        let unpacker = Unpacker::new(sent, payload, *allowance, rules.reserved_bytes)?;
+        let (largest_timestamp, plain_bytes, is_unusual) = match unpacker {
             None => (
                 walk(&mut Cursor::new(payload), &self.header, rules, visitor)?,
                 payload.len(),
@@ -200,7 +203,7 @@ impl Batch {
     ) -> Result<Vec<u8>, BatchError> {
         let (payload, levels) = (self.payload_bytes(), rules.compression_levels);
         let mut sink = Bounded::new(vec![0; BATCH_HEADER_BYTES], rules.max_message_bytes);
-        let packed = match Unpacker::new(self.header.compression()?, payload, plain_bytes)? {
+        let packed = match Unpacker::new(self.header.compression()?, payload, plain_bytes, rules.reserved_bytes)? {
             None => pack(compression, levels, plain_bytes, payload, &mut sink),
             Some(unpacker) => pack(compression, levels, plain_bytes, Cursor::new(unpacker), &mut sink),
         };
@@ -217,7 +220,7 @@ impl Batch {
         Ok(bytes)
     }
 
-    fn payload_bytes(&self) -> &[u8] {
+    pub(crate) fn payload_bytes(&self) -> &[u8] {
         self.bytes.get(BATCH_HEADER_BYTES..).unwrap_or_default()
     }
 }

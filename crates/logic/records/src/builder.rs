@@ -3,12 +3,18 @@
 use bytes::Bytes;
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
+use crate::cursor::{Cursor, Pieces};
 use crate::header::ATTRIBUTES_AT;
+use crate::pack::pack;
 use crate::varint::{put_varint, put_varlong};
 use crate::{
-    Attributes, BATCH_HEADER_BYTES, BatchError, BatchHeader, Compression, EncodedHeaders, EndTransactionMarker,
-    LOG_OVERHEAD_BYTES, MAGIC_V2, NO_SEQUENCE, NO_TIMESTAMP, Record, RecordHeader, TimestampType, compress,
+    Attributes, BATCH_HEADER_BYTES, BatchError, BatchHeader, Compression, CompressionLevels, EncodedHeaders,
+    EndTransactionMarker, LOG_OVERHEAD_BYTES, MAGIC_V2, NO_SEQUENCE, NO_TIMESTAMP, Record, RecordHeader, TimestampType,
+    compress,
 };
+
+/// [`BatchBuilder::finish_retaining`] holds at most this much before compression.
+const HELD_BYTES: usize = 1 << 20;
 
 /// A record to add to a batch. The builder assigns its offset.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -264,18 +270,57 @@ impl BatchBuilder {
     ///
     /// # Errors
     /// [`BatchError::Unbuildable`] if it is too large for v2, a retained record was out of order, or the codec failed.
-    pub fn finish(self) -> Result<Bytes, BatchError> {
-        if let Some(reason) = self.failure {
-            return Err(BatchError::Unbuildable(reason.to_owned()));
-        }
-        let too_large = |_| BatchError::Unbuildable("the batch is too large".to_owned());
+    pub fn finish(mut self) -> Result<Bytes, BatchError> {
         // Kafka doesn't compress an empty batch either.
         let compression = if self.records == 0 {
             Compression::None
         } else {
             self.compression
         };
-        let payload = compress(compression, self.payload)?;
+        let payload = compress(compression, std::mem::take(&mut self.payload))?;
+        self.with_payload(compression, payload)
+    }
+
+    /// Retains all of `records()` in an empty builder, and finishes the batch. A large batch is never whole in memory before
+    /// its compression. Its records are read twice instead, because zstd's header has their size.
+    ///
+    /// # Errors
+    /// As [`BatchBuilder::finish`], or the first error of the records.
+    pub fn finish_retaining<I>(mut self, records: impl Fn() -> I) -> Result<Bytes, BatchError>
+    where
+        I: Iterator<Item = Result<Record, BatchError>>,
+    {
+        let (builder, compression, mut dropped_bytes) = (self.clone(), self.compression, 0);
+        for record in records() {
+            self.retain(&record?);
+            if compression != Compression::None && self.payload.len() > HELD_BYTES {
+                dropped_bytes += std::mem::take(&mut self.payload).len();
+            }
+        }
+        if dropped_bytes == 0 {
+            return self.finish();
+        }
+        let (plain_bytes, mut payload) = (dropped_bytes + self.payload.len(), Vec::new());
+        let source = Cursor::new(Retained {
+            builder,
+            records: records(),
+        });
+        pack(
+            compression,
+            CompressionLevels::default(),
+            plain_bytes,
+            source,
+            &mut payload,
+        )
+        .map_err(|error| BatchError::Unbuildable(format!("{compression}: {error}")))?;
+        self.with_payload(compression, payload)
+    }
+
+    fn with_payload(self, compression: Compression, payload: Vec<u8>) -> Result<Bytes, BatchError> {
+        if let Some(reason) = self.failure {
+            return Err(BatchError::Unbuildable(reason.to_owned()));
+        }
+        let too_large = |_| BatchError::Unbuildable("the batch is too large".to_owned());
         let mut header = self.header;
         let length = BATCH_HEADER_BYTES - LOG_OVERHEAD_BYTES + payload.len();
         header.batch_length = i32::try_from(length).map_err(too_large)?;
@@ -300,6 +345,24 @@ impl BatchBuilder {
         header.crc = types::crc32c(&batch[ATTRIBUTES_AT..]);
         batch[..BATCH_HEADER_BYTES].copy_from_slice(&header.encode());
         Ok(batch.into())
+    }
+}
+
+/// Retained records, encoded one at a time.
+struct Retained<I> {
+    builder: BatchBuilder,
+    records: I,
+}
+
+impl<I: Iterator<Item = Result<Record, BatchError>>> Pieces for Retained<I> {
+    fn piece(&self) -> &[u8] {
+        &self.builder.payload
+    }
+
+    fn advance(&mut self) -> Result<bool, BatchError> {
+        self.builder.payload.clear();
+        let record = self.records.next().transpose()?;
+        Ok(record.map(|record| self.builder.retain(&record)).is_some())
     }
 }
 

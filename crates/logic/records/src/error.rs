@@ -125,6 +125,15 @@ pub enum BatchError {
         /// The maximum size of the decompressed records, in bytes.
         max_bytes: usize,
     },
+    /// The codec's window or one record doesn't fit into the node's memory for decompression. `MESSAGE_TOO_LARGE`.
+    #[error(
+        "decompressing the batch takes more than {bytes} bytes of memory: raise the broker's memory limit \
+         (klamm.memory.limit.bytes), or use smaller records, smaller batches or a lower compression level"
+    )]
+    NeedsMemory {
+        /// The memory that wasn't enough.
+        bytes: usize,
+    },
     /// The batches of one request together exceed the limit for their decompressed size. `MESSAGE_TOO_LARGE`.
     #[error("the batches of the request exceed the limit of {max_bytes} bytes when decompressed")]
     RequestDecompressedTooLarge {

@@ -2,7 +2,12 @@
 
 use std::io::{self, Read, Write};
 
+use zstd::stream::raw::CParameter;
+
 use crate::{Compression, lz4, snappy};
+
+/// Up to this size, zstd's own tables are small at every level.
+const ZSTD_SMALL_BYTES: usize = 256 << 10;
 
 /// `compression.gzip.level`, `compression.lz4.level` and `compression.zstd.level`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,6 +69,16 @@ pub(crate) fn pack(
             let mut encoder = zstd::stream::write::Encoder::new(sink, levels.zstd)?;
             // With the size, zstd chooses small tables for a small batch, and consumers allocate their buffer once.
             encoder.set_pledged_src_size(u64::try_from(plain_bytes).ok())?;
+            if levels.zstd > zstd::DEFAULT_COMPRESSION_LEVEL && plain_bytes > ZSTD_SMALL_BYTES {
+                // These parameters keep the encoder below 8 MiB. The highest level would take up to 700 MiB.
+                for parameter in [
+                    CParameter::WindowLog(21),
+                    CParameter::HashLog(19),
+                    CParameter::ChainLog(19),
+                ] {
+                    encoder.set_parameter(parameter)?;
+                }
+            }
             io::copy(&mut source, &mut encoder)?;
             encoder.finish().map(drop)
         }

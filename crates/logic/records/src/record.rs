@@ -63,7 +63,8 @@ pub struct Records {
 }
 
 impl Batch {
-    /// The records, decompressed up to [`decompression_limit`]. Check the CRC first.
+    /// The records, decompressed up to [`decompression_limit`]. Check the CRC first. A node uses [`Batch::stream`]
+    /// instead, because this holds them all in memory.
     ///
     /// # Errors
     /// An unknown codec, an invalid payload, or too many decompressed bytes.
@@ -94,38 +95,47 @@ impl Records {
         self.reader.rest()
     }
 
+    pub(crate) fn read_bytes(&self) -> usize {
+        self.reader.position()
+    }
+
     fn record(&mut self) -> Result<Record, &'static str> {
         let length = self
             .reader
             .varint()
             .and_then(|length| usize::try_from(length).ok())
             .ok_or("bad length")?;
-        let mut body = Reader::new(self.reader.take(length).ok_or("longer than the batch")?);
-        let _attributes = body.byte().ok_or("no attributes")?;
-        let timestamp_delta = body.varlong().ok_or("bad timestamp delta")?;
-        let offset_delta = body.varint().ok_or("bad offset delta")?;
-        if !(0..=self.header.last_offset_delta).contains(&offset_delta) {
-            return Err("offset outside the batch");
-        }
-        let key = body.nullable_bytes().ok_or("bad key length")?;
-        let value = body.nullable_bytes().ok_or("bad value length")?;
-        let headers = EncodedHeaders(body.rest());
-        check_headers(&mut body)?;
-        if body.left() > 0 {
-            return Err("bytes after the last header");
-        }
-        let timestamp = match self.header.timestamp_type() {
-            TimestampType::CreateTime => self.header.base_timestamp.plus_ms(timestamp_delta),
-            TimestampType::LogAppendTime => self.header.max_timestamp,
-        };
-        Ok(Record {
-            offset: self.header.base_offset.plus(i64::from(offset_delta)),
-            timestamp,
-            key,
-            value,
-            headers,
-        })
+        parse_record(&self.header, self.reader.take(length).ok_or("longer than the batch")?)
     }
+}
+
+/// Parses a record after its length.
+pub(crate) fn parse_record(batch: &BatchHeader, body: Bytes) -> Result<Record, &'static str> {
+    let mut body = Reader::new(body);
+    let _attributes = body.byte().ok_or("no attributes")?;
+    let timestamp_delta = body.varlong().ok_or("bad timestamp delta")?;
+    let offset_delta = body.varint().ok_or("bad offset delta")?;
+    if !(0..=batch.last_offset_delta).contains(&offset_delta) {
+        return Err("offset outside the batch");
+    }
+    let key = body.nullable_bytes().ok_or("bad key length")?;
+    let value = body.nullable_bytes().ok_or("bad value length")?;
+    let headers = EncodedHeaders(body.rest());
+    check_headers(&mut body)?;
+    if body.left() > 0 {
+        return Err("bytes after the last header");
+    }
+    let timestamp = match batch.timestamp_type() {
+        TimestampType::CreateTime => batch.base_timestamp.plus_ms(timestamp_delta),
+        TimestampType::LogAppendTime => batch.max_timestamp,
+    };
+    Ok(Record {
+        offset: batch.base_offset.plus(i64::from(offset_delta)),
+        timestamp,
+        key,
+        value,
+        headers,
+    })
 }
 
 fn check_headers(body: &mut Reader) -> Result<(), &'static str> {

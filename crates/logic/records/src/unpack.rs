@@ -4,8 +4,8 @@
 //! librdkafka stops after the first of two gzip members. The decoders report these as *unusual*, and the leader
 //! compresses them again. [`crate::decompress`] is more lenient, because it reads batches that are stored already.
 //!
-//! A decoder holds one piece, and zstd also its window of at most 128 MiB. A piece has 64 KiB, or is one block of LZ4
-//! (at most 4 MiB) or of snappy (at most 22 times its compressed size).
+//! A decoder holds one piece, and zstd also its window. A piece has 64 KiB, or is one block of LZ4 or of snappy. Neither may
+//! exceed half of the reserved memory. A window takes memory only as far as it is filled, so a small batch may declare a large one.
 
 use std::io::{self, Read};
 
@@ -42,6 +42,11 @@ pub(crate) trait Decoder {
 
     /// Whether some consumers couldn't read the payload so far.
     fn is_unusual(&self) -> bool;
+
+    /// The most decompressed bytes that the decoder keeps beside its piece.
+    fn window_bytes(&self) -> usize {
+        0
+    }
 }
 
 /// The decompressed bytes of a payload, up to a limit.
@@ -51,6 +56,7 @@ pub(crate) struct Unpacker<'a> {
     piece: Vec<u8>,
     unpacked_bytes: usize,
     max_bytes: usize,
+    reserved_bytes: usize,
 }
 
 impl<'a> Unpacker<'a> {
@@ -59,6 +65,7 @@ impl<'a> Unpacker<'a> {
         compression: Compression,
         payload: &'a [u8],
         max_bytes: usize,
+        reserved_bytes: usize,
     ) -> Result<Option<Self>, BatchError> {
         let piece_bytes = payload.len().saturating_mul(8).clamp(1024, PIECE_BYTES);
         let refused = |stop| refusal(stop, compression, max_bytes);
@@ -83,6 +90,7 @@ impl<'a> Unpacker<'a> {
             piece: Vec::new(),
             unpacked_bytes: 0,
             max_bytes,
+            reserved_bytes,
         }))
     }
 
@@ -99,8 +107,13 @@ impl Pieces for Unpacker<'_> {
     }
 
     fn advance(&mut self) -> Result<bool, BatchError> {
-        let room = self.max_bytes - self.unpacked_bytes;
-        let stop = match self.decoder.next(&mut self.piece, room) {
+        let (left, held_max) = (self.max_bytes - self.unpacked_bytes, self.reserved_bytes / 2);
+        let advanced = self.decoder.next(&mut self.piece, left.min(held_max));
+        let room = match self.decoder.window_bytes() > held_max {
+            true => left.min(held_max.saturating_sub(self.unpacked_bytes)),
+            false => left.min(held_max),
+        };
+        let stop = match advanced {
             Ok(true) if self.piece.len() <= room => {
                 self.unpacked_bytes += self.piece.len();
                 return Ok(true);
@@ -110,7 +123,13 @@ impl Pieces for Unpacker<'_> {
             Err(stop) => Some(stop),
         };
         self.piece.clear();
-        stop.map_or(Ok(false), |stop| Err(refusal(stop, self.compression, self.max_bytes)))
+        match stop {
+            None => Ok(false),
+            Some(Stop::NoRoom) if room < left => Err(BatchError::NeedsMemory {
+                bytes: self.reserved_bytes,
+            }),
+            Some(stop) => Err(refusal(stop, self.compression, self.max_bytes)),
+        }
     }
 }
 
@@ -156,6 +175,8 @@ struct Zstd<'a> {
     piece_bytes: usize,
     frames: usize,
     is_in_frame: bool,
+    /// The largest window of the frames so far.
+    window_bytes: usize,
 }
 
 impl<'a> Zstd<'a> {
@@ -168,6 +189,7 @@ impl<'a> Zstd<'a> {
             piece_bytes,
             frames: 0,
             is_in_frame: false,
+            window_bytes: 0,
         })
     }
 }
@@ -182,6 +204,7 @@ impl Decoder for Zstd<'_> {
                 return Ok(false);
             };
             self.frames += 1;
+            self.window_bytes = self.window_bytes.max(declared_window_bytes(self.rest));
             first_byte
         };
         piece.clear();
@@ -198,5 +221,20 @@ impl Decoder for Zstd<'_> {
 
     fn is_unusual(&self) -> bool {
         self.frames > 1
+    }
+
+    fn window_bytes(&self) -> usize {
+        self.window_bytes
+    }
+}
+
+/// The window in the header of a zstd frame (RFC 8878, 3.1.1.1). A frame of a single segment keeps all its content.
+fn declared_window_bytes(frame: &[u8]) -> usize {
+    const SINGLE_SEGMENT: u8 = 0x20;
+    match frame.first_chunk() {
+        Some(&[0x28, 0xb5, 0x2f, 0xfd, flags, window]) if flags & SINGLE_SEGMENT == 0 => {
+            (8 + usize::from(window & 7)).saturating_mul(1 << (7 + (window >> 3).min(20)))
+        }
+        _ => usize::MAX,
     }
 }

@@ -15,6 +15,10 @@ impl Reader {
         Self { bytes, at: 0 }
     }
 
+    pub(crate) fn position(&self) -> usize {
+        self.at
+    }
+
     pub(crate) fn left(&self) -> usize {
         self.bytes.len() - self.at
     }

@@ -7,6 +7,7 @@ use std::ops::Range;
 use types::TimestampMs;
 
 use crate::cursor::{Cursor, Pieces};
+use crate::decoders::record_bytes;
 use crate::{AppendRules, BatchError, BatchHeader, Compression, NO_TIMESTAMP, RecordFault, TimestampType};
 
 /// The most records that a refusal names. Even a small compressed batch may contain very many faulty records.
@@ -91,9 +92,10 @@ pub(crate) fn walk<P: Pieces>(
     rules: &AppendRules,
     mut visitor: Option<Visitor<'_>>,
 ) -> Result<TimestampMs, BatchError> {
-    let max_record_bytes = match header.compression()? {
-        Compression::None => usize::MAX,
-        _ => rules.max_decompressed_record_bytes,
+    // Later readers hold each record in memory, also if this walk doesn't.
+    let (max_record_bytes, reserved_record_bytes) = match header.compression()? {
+        Compression::None => (usize::MAX, usize::MAX),
+        _ => (rules.max_decompressed_record_bytes, record_bytes(rules.reserved_bytes)),
     };
     let invalid = |cursor: &mut Cursor<P>, index, reason| {
         let error = BatchError::InvalidRecord { index, reason };
@@ -105,6 +107,13 @@ pub(crate) fn walk<P: Pieces>(
     let mut joined = Vec::new();
     for index in 0..count {
         let read = match (record_length(cursor, max_record_bytes), &mut visitor) {
+            (Ok(length), _) if length > reserved_record_bytes => match cursor.skip(length) {
+                Some(()) => {
+                    let bytes = rules.reserved_bytes;
+                    return Err(BatchError::NeedsMemory { bytes });
+                }
+                None => Err("it is longer than the batch"),
+            },
             (Ok(length), None) => record(cursor, header, index, length),
             (Ok(length), Some(visitor)) => match cursor.slice(length, &mut joined) {
                 Some(body) => visit(body, header, index, &mut **visitor),

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use records::{BatchError, Tail, batches};
+use records::{BatchError, Decoders, Tail, batches};
 use types::{EpochEnd, LeaderEpoch, Offset, TimestampMs};
 
 use crate::proto::{Aborted, Block, EpochStart, Piece, Trailer};
@@ -88,6 +88,7 @@ pub fn find_time(
     block: &Bytes,
     offsets: &Range<Offset>,
     time: TimestampMs,
+    decoders: &Decoders,
 ) -> Result<Option<(TimestampMs, Offset, LeaderEpoch)>, BatchError> {
     for batch in batches(block, Tail::Whole) {
         let batch = batch?;
@@ -95,7 +96,7 @@ pub fn find_time(
         if is_older || batch.header.next_offset() <= offsets.start {
             continue;
         }
-        for record in batch.records()? {
+        for record in batch.stream(decoders) {
             let record = record?;
             if record.timestamp >= time && offsets.contains(&record.offset) {
                 return Ok(Some((record.timestamp, record.offset, batch.header.leader_epoch)));
@@ -158,7 +159,15 @@ mod tests {
 
     #[test]
     fn a_time_finds_the_first_record_that_is_not_older_or_deleted() {
-        let found = |from, time| find_time(&block(), &(Offset(from)..Offset(21)), TimestampMs(time)).unwrap();
+        let found = |from, time| {
+            find_time(
+                &block(),
+                &(Offset(from)..Offset(21)),
+                TimestampMs(time),
+                &Decoders::UNLIMITED,
+            )
+            .unwrap()
+        };
         assert_eq!(found(0, 7), Some((TimestampMs(9), Offset(11), LeaderEpoch(3))));
         assert_eq!(found(13, 7), Some((TimestampMs(8), Offset(13), LeaderEpoch(3))));
         assert_eq!(found(0, 31), None);

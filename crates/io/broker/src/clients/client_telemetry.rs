@@ -29,6 +29,7 @@ pub struct ClientTelemetry {
     max_bytes: usize,
     clock: Arc<dyn Clock>,
     pool: BlockingPool,
+    decoders: records::Decoders,
     /// Held while a client's metrics are parsed. Parsing needs much memory, so only one push is parsed at a time.
     reading: tokio::sync::Mutex<()>,
     state: Mutex<State>,
@@ -44,11 +45,12 @@ struct State {
 impl ClientTelemetry {
     /// `max_bytes` is `telemetry.max.bytes`, the limit for a compressed push. Pushes are parsed on `pool`.
     #[must_use]
-    pub fn new(max_bytes: usize, clock: Arc<dyn Clock>, pool: BlockingPool) -> Arc<Self> {
+    pub fn new(max_bytes: usize, clock: Arc<dyn Clock>, pool: BlockingPool, decoders: records::Decoders) -> Arc<Self> {
         Arc::new(Self {
             max_bytes,
             clock,
             pool,
+            decoders,
             reading: tokio::sync::Mutex::default(),
             state: Mutex::default(),
         })
@@ -100,7 +102,13 @@ impl ClientTelemetry {
         let codec = codec.ok_or(ErrorCode::UnsupportedCompressionType)?;
         let samples = {
             let _one = self.reading.lock().await;
-            let read = self.pool.run(move || read(codec, &payload)).await;
+            let decoders = self.decoders.clone();
+            let read = self.pool.run(move || {
+                // The result, and as much of the codec's window.
+                let _room = decoders.reserve(2 * PUSH_BYTES_MAX);
+                read(codec, &payload)
+            });
+            let read = read.await;
             read.ok_or(ErrorCode::UnknownServerError)??
         };
         self.state.lock().instances.keep(push.instance_id, samples);

@@ -41,7 +41,7 @@ pub(super) async fn load<Kind: CoordinatorKind>(
     let first = log.offsets().ok_or(LoadError::LeadershipOver)?;
     let end = first.log_end_offset;
     let mut at = first.log_start_offset;
-    let mut replayed = 0;
+    let (mut replayed, decoders) = (0, log.decoders());
     while at < end {
         log.arm();
         let offsets = log.offsets().ok_or(LoadError::LeadershipOver)?;
@@ -66,7 +66,7 @@ pub(super) async fn load<Kind: CoordinatorKind>(
                 }
             } else if !batch.header.is_control() {
                 let transaction = batch.header.is_transactional().then_some(producer);
-                for record in batch.records().map_err(damaged)? {
+                for record in batch.stream(&decoders) {
                     let record = record.map_err(damaged)?;
                     if record.offset >= at {
                         let (key, value) = (record.key.as_deref(), record.value.as_deref());

@@ -49,6 +49,10 @@ impl PartitionLog {
 }
 
 impl ShardLog for PartitionLog {
+    fn decoders(&self) -> records::Decoders {
+        self.partition.decoders().clone()
+    }
+
     fn offsets(&self) -> Option<LogOffsets> {
         let status = self.partition.status();
         (status.is_leader && status.leader_epoch == self.leader_epoch).then_some(LogOffsets {

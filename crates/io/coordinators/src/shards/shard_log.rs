@@ -42,6 +42,9 @@ pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
     /// The log's offsets, or `None` once this broker no longer leads the partition in this leader epoch (CO-1).
     fn offsets(&self) -> Option<LogOffsets>;
 
+    /// The memory for decompressing its batches.
+    fn decoders(&self) -> records::Decoders;
+
     /// Appends a batch with acks=all semantics, and returns the offset of its first record. It doesn't wait for the
     /// commit.
     ///

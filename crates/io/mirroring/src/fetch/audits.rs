@@ -104,7 +104,14 @@ impl Auditor<'_> {
                 epoch,
             });
         }
-        let mut audit = Audit::new(self.log, &self.open_transactions(), self.leader.epoch, bare_end);
+        let decoders = self.mirrors.shared.budgets.decoders.clone();
+        let mut audit = Audit::new(
+            self.log,
+            &self.open_transactions(),
+            self.leader.epoch,
+            bare_end,
+            decoders,
+        );
         let mut step = AuditStep::Source(self.log.end);
         while self.is_current() {
             let (of_source, records) = match step {

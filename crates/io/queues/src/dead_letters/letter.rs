@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use records::{
-    BATCH_HEADER_BYTES, BatchBuilder, BatchError, Compression, NewRecord, Record, RecordHeader, Tail, batches,
+    BATCH_HEADER_BYTES, Batch, BatchBuilder, BatchError, Compression, Decoders, NewRecord, Record, RecordHeader, Tail,
+    batches,
 };
 use types::{Offset, TimestampMs, TopicName};
 use wire::dead_letter as header;
@@ -39,6 +40,7 @@ pub(super) struct LetterForm {
     /// The codec that the dead-letter topic asks for.
     pub(super) compression: Option<Compression>,
     pub(super) now: TimestampMs,
+    pub(super) decoders: Decoders,
 }
 
 /// The letters for the first offsets of a [`LetterForm`].
@@ -71,7 +73,12 @@ impl LetterForm {
         let room = self.max_bytes.min(self.max_plain_bytes).min(BATCH_BYTES);
         let (mut letters, mut size) = (Vec::new(), BATCH_HEADER_BYTES);
         let mut next = self.dead.first_offset;
-        for (offset, source) in self.sources(log, read_to) {
+        let log = Vec::from_iter(
+            log.iter()
+                .flat_map(|slice| batches(slice, Tail::MayBeTruncated))
+                .flatten(),
+        );
+        for (offset, source) in self.sources(&log, read_to) {
             let letter = match &source {
                 Source::Record(record) => Some(self.whole(record)),
                 Source::Missing(reason) => Some(self.bare(offset, Some(reason))),
@@ -128,25 +135,21 @@ impl LetterForm {
     }
 
     /// What the source partition has at each offset, in order. Batches are decoded only when they are reached.
-    fn sources<'a>(&self, log: &'a [Bytes], read_to: Offset) -> impl Iterator<Item = (Offset, Source)> + 'a {
+    fn sources<'a>(&'a self, log: &'a [Batch], read_to: Offset) -> impl Iterator<Item = (Offset, Source)> + 'a {
         let (first, end) = (self.dead.first_offset, self.dead.last_offset.next().min(read_to));
-        let mut left = log
-            .iter()
-            .flat_map(|slice| batches(slice, Tail::MayBeTruncated))
-            .flatten()
-            .peekable();
+        let mut left = log.iter().peekable();
         let mut decoded = None;
         (first.0..end.0).map(Offset).map(move |offset| {
             while left.next_if(|batch| batch.header.next_offset() <= offset).is_some() {
                 decoded = None;
             }
-            let Some(batch) = left.peek().filter(|batch| batch.header.base_offset <= offset) else {
+            let Some(batch) = left.peek().copied().filter(|batch| batch.header.base_offset <= offset) else {
                 return (offset, Source::Missing(NOT_IN_THE_LOG));
             };
             if batch.header.is_control() {
                 return (offset, Source::Marker);
             }
-            let decode = || batch.check_crc().and_then(|()| batch.records()).map(Iterator::peekable);
+            let decode = || batch.check_crc().map(|()| batch.stream(&self.decoders).peekable());
             let Ok(records) = decoded.get_or_insert_with(decode) else {
                 return (offset, Source::Missing(UNREADABLE));
             };

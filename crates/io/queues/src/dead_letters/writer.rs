@@ -178,6 +178,7 @@ impl DeadLetters {
             max_plain_bytes: rules.max_decompressed_record_bytes,
             compression: rules.compression,
             now: self.replicas.shared().clock.now(),
+            decoders: source.decoders().clone(),
         };
         let (log, read_to) = self.read(&source, dead.first_offset).await?;
         let built = self.replicas.pool().run(move || form.build(&log, read_to)).await;

@@ -165,10 +165,15 @@ impl LedPartition {
         };
         let read = self.read_log(&replica, &request).await?;
         let span = if is_quick_to_unpack(&read) {
-            Span::unpack(from, &read)
+            Span::unpack(from, &read, replica.decoders())
         } else {
             let _thread = self.services.unpackers.acquire().await;
-            let unpacking = self.services.replicas.pool().run(move || Span::unpack(from, &read));
+            let decoders = replica.decoders().clone();
+            let unpacking = self
+                .services
+                .replicas
+                .pool()
+                .run(move || Span::unpack(from, &read, &decoders));
             unpacking.await.ok_or(None::<ErrorCode>)?
         };
         let span = span.map_err(|error| {

@@ -32,7 +32,7 @@ pub(super) struct Services {
     /// The size of all batches that share-partitions have read ahead.
     pub(super) read_ahead_bytes: Arc<BrokerBytes>,
     pub(super) failed_writes: AtomicU64,
-    /// Limits the threads that unpack records, and so the memory of their decoders.
+    /// Limits the threads that unpack records, and so the memory of their results.
     pub(super) unpackers: Semaphore,
     /// The leader epoch in which a share-partition of each partition has last ended on this broker.
     pub(super) last_served: Mutex<BTreeMap<TopicIdPartition, LeaderEpoch>>,

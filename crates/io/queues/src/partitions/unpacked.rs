@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use records::{BATCH_HEADER_BYTES, BatchBuilder, BatchError, BatchHeader, Compression, Record, Tail};
+use records::{BATCH_HEADER_BYTES, BatchBuilder, BatchError, BatchHeader, Compression, Decoders, Record, Tail};
 use replicas::ReadResult;
 use share::{SharePartition, key_hash};
 use types::{Offset, TimestampMs};
@@ -52,12 +52,12 @@ pub(super) struct Span {
 
 impl Span {
     /// Unpacks a read from this offset. The span ends before an unreadable record, and fails if that is the first.
-    pub(super) fn unpack(from: Offset, read: &ReadResult) -> Result<Self, BatchError> {
+    pub(super) fn unpack(from: Offset, read: &ReadResult, decoders: &Decoders) -> Result<Self, BatchError> {
         let mut span = Self {
             offsets: from..from,
             records: Vec::new(),
         };
-        match span.extend(read) {
+        match span.extend(read, decoders) {
             Err(error) if span.offsets.is_empty() => Err(error),
             _ => Ok(span),
         }
@@ -71,7 +71,7 @@ impl Span {
         gaps.map(|(start, end)| start..end).filter(|gap| !gap.is_empty())
     }
 
-    fn extend(&mut self, read: &ReadResult) -> Result<(), BatchError> {
+    fn extend(&mut self, read: &ReadResult, decoders: &Decoders) -> Result<(), BatchError> {
         let mut bytes = 0;
         for batch in read
             .records
@@ -80,10 +80,9 @@ impl Span {
         {
             let batch = batch?;
             if !batch.header.is_control() && !is_aborted(&batch.header, read) {
-                let mut records = batch.records()?;
-                let mut left = records.remaining().len();
+                let (mut records, mut end) = (batch.stream(decoders), 0);
                 while let Some(record) = records.next().transpose()? {
-                    let before = std::mem::replace(&mut left, records.remaining().len());
+                    let start = std::mem::replace(&mut end, records.read_bytes());
                     if record.offset < self.offsets.end {
                         continue;
                     }
@@ -91,7 +90,7 @@ impl Span {
                     let copy = LogRecord {
                         header: batch.header,
                         key_hash: record.key.as_deref().map(key_hash),
-                        size_bytes: BATCH_HEADER_BYTES + DELTA_BYTES + before - left,
+                        size_bytes: BATCH_HEADER_BYTES + DELTA_BYTES + end - start,
                         record: Record {
                             key: record.key.as_deref().map(Bytes::copy_from_slice),
                             value: record.value.as_deref().map(Bytes::copy_from_slice),
@@ -237,9 +236,9 @@ mod tests {
     #[test]
     fn a_large_batch_is_unpacked_in_parts() {
         let read = read_of(5_000);
-        let first = Span::unpack(Offset::ZERO, &read).unwrap();
+        let first = Span::unpack(Offset::ZERO, &read, &Decoders::UNLIMITED).unwrap();
         assert!(first.records.len() < SPAN_BYTES / 1_000);
-        let rest = Span::unpack(first.offsets.end, &read).unwrap();
+        let rest = Span::unpack(first.offsets.end, &read, &Decoders::UNLIMITED).unwrap();
         assert_eq!(first.records.len() + rest.records.len(), 5_000);
         assert_eq!(first.gaps().chain(rest.gaps()).count(), 0);
     }
@@ -247,10 +246,10 @@ mod tests {
     #[test]
     fn the_offsets_that_compaction_has_emptied_are_gaps() {
         let mut read = read_of(9);
-        let mut kept = Span::unpack(Offset::ZERO, &read).unwrap().records;
+        let mut kept = Span::unpack(Offset::ZERO, &read, &Decoders::UNLIMITED).unwrap().records;
         kept.retain(|it| [2, 3, 6].contains(&it.record.offset.0));
         read.records = pack(&kept).unwrap();
-        let span = Span::unpack(Offset(1), &read).unwrap();
+        let span = Span::unpack(Offset(1), &read, &Decoders::UNLIMITED).unwrap();
         assert_eq!(
             Vec::from_iter(span.gaps().map(|gap| gap.start.0..gap.end.0)),
             [1..2, 4..6, 7..9]
@@ -259,7 +258,7 @@ mod tests {
 
     #[test]
     fn a_single_record_costs_one_batch_header() {
-        let span = Span::unpack(Offset(149), &read_of(150)).unwrap();
+        let span = Span::unpack(Offset(149), &read_of(150), &Decoders::UNLIMITED).unwrap();
         let sent = pack(&span.records).unwrap().concat().len();
         assert_eq!(sent, span.records[0].size_bytes - DELTA_BYTES);
         assert!(sent <= "key".len() + 1_000 + 80);

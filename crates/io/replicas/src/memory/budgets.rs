@@ -3,20 +3,24 @@
 use std::sync::Arc;
 
 use config::{MemoryConfig, MemoryShare};
+use records::Decoders;
 
 use super::MemoryPool;
+use super::decoder_pool::DecoderPool;
 
 /// The memory limit, and the pools that follow from it. Clones share the pools.
 #[derive(Debug, Clone)]
 pub struct MemoryBudgets {
     /// The limit and the sizes of its shares.
     pub limit: MemoryConfig,
-    /// For the records of Fetch and ShareFetch responses.
+    /// For the responses of all APIs.
     pub responses: Arc<MemoryPool>,
     /// For Produce requests.
     pub produce_requests: Arc<MemoryPool>,
     /// For all other requests, so that they never wait behind records.
     pub other_requests: Arc<MemoryPool>,
+    /// For every decompression of a batch.
+    pub decoders: Decoders,
 }
 
 impl MemoryBudgets {
@@ -29,6 +33,7 @@ impl MemoryBudgets {
             responses: pool(MemoryShare::Responses),
             produce_requests: pool(MemoryShare::ProduceRequests),
             other_requests: pool(MemoryShare::OtherRequests),
+            decoders: Decoders::new(Arc::new(DecoderPool::new(limit))),
         }
     }
 }

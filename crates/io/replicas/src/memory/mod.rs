@@ -1,6 +1,7 @@
 //! The memory budgets that all clients of a broker share.
 
 mod budgets;
+mod decoder_pool;
 mod pool;
 
 pub use budgets::MemoryBudgets;

@@ -79,7 +79,8 @@ impl Partition {
         key_bytes_max: usize,
     ) -> Result<Option<Cleaning>, LogError> {
         let plan = |log: &Log, input: CleaningInput| log.plan_cleaning(CleaningInput { key_bytes_max, ..input });
-        self.with_cleaning_input(checkpointed, plan)
+        let planned = self.with_cleaning_input(checkpointed, plan)?;
+        Ok(planned.map(|cleaning| cleaning.within(self.decoders().clone())))
     }
 
     /// Finds out what [`Self::plan_cleaning`] would have to do, and notes it for the metrics. Blocks on the disk.

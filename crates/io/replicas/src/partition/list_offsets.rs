@@ -142,7 +142,7 @@ impl Partition {
                 Step::Answer(Some((none, latest, state.epoch_at_end())))
             }
             ListOffsetsTarget::MaxTimestamp | ListOffsetsTarget::At(_) => {
-                Step::Lookup(Box::new(state.log.time_lookup()))
+                Step::Lookup(Box::new(state.log.time_lookup().within(self.decoders().clone())))
             }
         })
     }

@@ -318,6 +318,11 @@ impl Partition {
         Arc::clone(&self.shared.metrics)
     }
 
+    /// The broker's memory for decompression.
+    pub fn decoders(&self) -> &records::Decoders {
+        &self.shared.budgets.decoders
+    }
+
     /// Takes the partition's lock. Any thread may, because no holder waits for a disk (WRITER-1).
     pub(super) fn lock(&self) -> StateGuard<'_> {
         StateGuard::new(self.state.lock(), self)

@@ -12,7 +12,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
-use records::Batch;
+use records::{Batch, Decoders};
 use types::{Offset, TimestampMs};
 
 use crate::file_names::{LOG, TIME_INDEX};
@@ -39,6 +39,7 @@ pub struct TimeLookup {
     log_start_offset: Offset,
     /// The last segment that was skipped because its file is missing.
     skipped: Cell<Option<Offset>>,
+    decoders: Decoders,
 }
 
 /// A snapshot of the active segment, so that a search by timestamp can run outside the log's lock.
@@ -88,6 +89,7 @@ impl Log {
             },
             log_start_offset: self.log_start_offset,
             skipped: Cell::new(None),
+            decoders: Decoders::UNLIMITED,
         }
     }
 
@@ -115,6 +117,11 @@ impl Log {
 }
 
 impl TimeLookup {
+    /// Limits the memory for decompression.
+    pub fn within(self, decoders: Decoders) -> Self {
+        Self { decoders, ..self }
+    }
+
     /// The timestamp and offset of the first record whose timestamp is at least `timestamp`. Blocks on the disk.
     ///
     /// # Errors
@@ -145,7 +152,7 @@ impl TimeLookup {
         let Some(found) = found else { return Ok(None) };
         let mut largest = (found.timestamp, found.offset);
         if found.batch.header.understates_timestamps() {
-            for record in found.batch.records()? {
+            for record in found.batch.stream(&self.decoders) {
                 let record = record?;
                 if record.timestamp > largest.0 {
                     largest = (record.timestamp, record.offset);
@@ -310,13 +317,13 @@ impl TimeLookup {
             header: located.header,
             bytes: scan.batch_bytes(located)?,
         };
-        for record in batch.records()? {
+        for record in batch.stream(&self.decoders) {
             let record = record?;
             if record.timestamp >= timestamp && record.offset >= self.log_start_offset {
                 return Ok(Some(FoundRecord {
                     timestamp: record.timestamp,
                     offset: record.offset,
-                    batch,
+                    batch: batch.clone(),
                 }));
             }
         }

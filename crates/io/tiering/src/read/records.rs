@@ -85,6 +85,7 @@ impl Downloads {
         from: Offset,
         time: TimestampMs,
         pool: &BlockingPool,
+        decoders: &::records::Decoders,
     ) -> Result<ListedOffset, BucketError> {
         let (catalog, end) = (self.catalog(source).await?, source.end);
         for piece in pieces_from(&catalog.pieces, from) {
@@ -98,7 +99,10 @@ impl Downloads {
                 }
                 let located = Located::new(piece, &trailer, offsets, block);
                 let batches = self.look_at(source, &catalog, located).await?;
-                let found = pool.run(move || lookup::find_time(&batches, &(from..end), time)).await;
+                let decoders = decoders.clone();
+                let found = pool
+                    .run(move || lookup::find_time(&batches, &(from..end), time, &decoders))
+                    .await;
                 let found = found.ok_or_else(|| BucketError::Unavailable("the broker stops".to_owned()))?;
                 if let Some(found) = found.map_err(|error| undecodable(&piece.name, &error))? {
                     return Ok(Some(found));

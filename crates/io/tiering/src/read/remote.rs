@@ -72,7 +72,10 @@ impl RemoteRecords for BucketRecords {
         pool: &BlockingPool,
     ) -> Result<ListedOffset, LogReadError> {
         let (source, status) = (source_of(partition, remote), partition.tier_status());
-        let found = self.0.find_time(&source, remote.offsets.start, time, pool).await;
+        let found = self
+            .0
+            .find_time(&source, remote.offsets.start, time, pool, partition.decoders())
+            .await;
         let found = found.map_err(failed)?.or(local);
         let next = found.map_or(status.high_watermark, |(_, offset, _)| offset);
         let catalog = self.0.catalog(&source).await.map_err(failed)?;

@@ -320,7 +320,8 @@ async fn a_search_by_time_downloads_one_block() {
         source,
     } = Tiered::new(2, 2);
     let pool = BlockingPool::Inline;
-    let find = |from, time| downloads.find_time(&source, Offset(from), TimestampMs(time), &pool);
+    let decoders = ::records::Decoders::UNLIMITED;
+    let find = |from, time| downloads.find_time(&source, Offset(from), TimestampMs(time), &pool, &decoders);
     assert_eq!(
         find(0, 13).await,
         Ok(Some((TimestampMs(13), Offset(13), LeaderEpoch(1))))

@@ -11,7 +11,7 @@ const ASSUMED_BYTES: u64 = 4 << 30;
 /// What a share of the memory is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemoryShare {
-    /// The records in responses, until they are written.
+    /// Responses, until they are written.
     Responses,
     /// Produce requests, until their batches are appended.
     ProduceRequests,
@@ -21,7 +21,7 @@ pub enum MemoryShare {
     Tails,
     /// The partitions of all fetch sessions.
     FetchSessions,
-    /// The decoders that check compressed batches.
+    /// The decompression of batches.
     Decoders,
     /// The key maps of compaction.
     Cleaner,
@@ -73,7 +73,8 @@ impl MemoryConfig {
             MemoryShare::ProduceRequests => part(16, 1024),
             MemoryShare::OtherRequests | MemoryShare::FetchSessions | MemoryShare::Mirrors => part(64, 256),
             MemoryShare::Tails => part(32, 64),
-            MemoryShare::Decoders | MemoryShare::Replication => part(32, 1024),
+            MemoryShare::Decoders => part(16, 1024),
+            MemoryShare::Replication => part(32, 1024),
             MemoryShare::Cleaner => part(32, 128),
             MemoryShare::Queues => part(64, 64),
             MemoryShare::Downloads => part(16, 128),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::ops::RangeInclusive;
 
-use records::{Batch, BatchError};
+use records::{Batch, BatchError, Decoders};
 use types::{Offset, ProducerId};
 
 /// By the key's hash: the offset of its last record, and whether that is a value which the source lacks.
@@ -38,7 +38,7 @@ impl Orphans {
     }
 
     /// Notes the log's next batch. `twin` is what the source still has of it.
-    pub(super) fn note(&mut self, batch: &Batch, twin: Option<&Batch>) -> Result<(), BatchError> {
+    pub(super) fn note(&mut self, batch: &Batch, twin: Option<&Batch>, decoders: &Decoders) -> Result<(), BatchError> {
         let (header, is_whole) = (&batch.header, twin.is_some_and(|twin| twin.header == batch.header));
         if header.is_control() {
             let marker = batch.end_transaction_marker()?;
@@ -50,11 +50,11 @@ impl Orphans {
         }
         let mut kept = Vec::new();
         if let Some(twin) = twin.filter(|_| !is_whole) {
-            for record in twin.records()? {
+            for record in twin.stream(decoders) {
                 kept.push(record?.offset);
             }
         }
-        for record in batch.records()? {
+        for record in batch.stream(decoders) {
             let (record, mut hasher) = (record?, DefaultHasher::new());
             record.key.hash(&mut hasher);
             let key = hasher.finish();

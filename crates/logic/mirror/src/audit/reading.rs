@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use records::Batch;
+use records::{Batch, Decoders};
 use types::{ErrorCode, LeaderEpoch, Offset, ProducerId};
 
 use super::orphans::Orphans;
@@ -67,12 +67,19 @@ pub struct Audit {
     own_at: Offset,
     twins: VecDeque<Batch>,
     source_at: Offset,
+    decoders: Decoders,
 }
 
 impl Audit {
     /// Begins an audit, whose first step is [`AuditStep::Source`] at the log end.
     #[must_use]
-    pub fn new(log: LocalLog, open: &[OpenTransaction], source_epoch: LeaderEpoch, bare_end: Option<BareEnd>) -> Self {
+    pub fn new(
+        log: LocalLog,
+        open: &[OpenTransaction],
+        source_epoch: LeaderEpoch,
+        bare_end: Option<BareEnd>,
+        decoders: Decoders,
+    ) -> Self {
         Self {
             log,
             source_epoch,
@@ -96,6 +103,7 @@ impl Audit {
             own_at: log.start,
             twins: VecDeque::new(),
             source_at: log.start,
+            decoders,
         }
     }
 
@@ -187,7 +195,7 @@ impl Audit {
                 .drain(..)
                 .filter(|batch| batch.header.base_offset >= self.log.end)
             {
-                self.orphans.note(&batch, Some(&batch))?;
+                self.orphans.note(&batch, Some(&batch), &self.decoders)?;
             }
             let from = self.source_at.max(self.log.end);
             if !self.orphans.is_empty() && from < self.source.end {
@@ -226,7 +234,12 @@ impl Audit {
                 self.unsure.remove(&header.producer_id);
             }
         }
-        if is_sequel || header.is_control() || batch.records()?.flatten().any(|record| record.value.is_none()) {
+        let has_tombstone = || {
+            let mut records = batch.stream(&self.decoders);
+            let tombstone = records.find(|record| !record.as_ref().is_ok_and(|record| record.value.is_some()));
+            tombstone.transpose().map(|tombstone| tombstone.is_some())
+        };
+        if is_sequel || header.is_control() || has_tombstone()? {
             self.proof.needed.push((header.base_offset, header.record_count));
         }
         self.proof.end = header.next_offset();
@@ -257,7 +270,7 @@ impl Audit {
                 if twin.is_some() && first.is_some_and(|first| *first < header.next_offset()) {
                     self.unsure.remove(&header.producer_id);
                 }
-                self.orphans.note(batch, twin)?;
+                self.orphans.note(batch, twin, &self.decoders)?;
             }
             self.own.pop_front();
         }

@@ -84,7 +84,7 @@ fn appended_with(
             .map_or_else(Bytes::new, |batch| batch.bytes.clone())
     };
     let (mut audit, mut step) = (
-        Audit::new(local, open.as_slice(), EPOCH, None),
+        Audit::new(local, open.as_slice(), EPOCH, None, records::Decoders::UNLIMITED),
         AuditStep::Source(local.end),
     );
     loop {

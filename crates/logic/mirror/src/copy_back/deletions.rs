@@ -74,8 +74,9 @@ pub fn deletion(key: Bytes, timestamp: TimestampMs) -> Result<Committed, BatchEr
     };
     let batch = Batch::parse(&BatchBuilder::new().with(record).finish()?)?;
     let empty = || BatchError::Unbuildable("a batch needs a record".to_owned());
+    let record = batch.stream(&records::Decoders::UNLIMITED).next().ok_or_else(empty)??;
     Ok(Committed {
-        record: batch.records()?.next().ok_or_else(empty)??,
+        record,
         header: batch.header,
         follows_gap: false,
     })

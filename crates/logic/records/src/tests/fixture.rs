@@ -52,6 +52,7 @@ pub(super) fn rules() -> AppendRules {
     AppendRules {
         max_message_bytes: 1 << 20,
         max_decompressed_record_bytes: usize::MAX,
+        reserved_bytes: usize::MAX,
         compacted: false,
         compression: None,
         compression_levels: CompressionLevels::default(),

@@ -8,4 +8,5 @@ mod frames;
 mod golden_bytes;
 mod invalid_bytes;
 mod recompression;
+mod streaming;
 mod walking;

@@ -1,14 +1,14 @@
 //! Runs the checks of produced batches that take too long for the async worker.
 //!
 //! Requests take turns on a bounded number of threads, in the order of their arrival. Long checks have threads of
-//! their own, so that an ordinary request never waits for one. The bounds also limit the memory of the decoders.
+//! their own, so that an ordinary request never waits for one.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 
-use config::{MemoryConfig, MemoryShare};
-use records::BatchError;
+use config::MemoryConfig;
+use records::{BatchError, Decoders};
 use replicas::BlockingPool;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, oneshot};
@@ -17,8 +17,6 @@ use super::produce_checks::{BatchCheck, Budget, Checked, Place, Progress};
 
 const LIGHT_THREADS_MAX: usize = 32;
 const SCHEMA_THREADS_MAX: usize = 8;
-/// A long check may need zstd's largest window.
-const HEAVY_BYTES: usize = 128 << 20;
 /// Writing a batch of this size takes some milliseconds.
 const LARGE_APPEND_BYTES: usize = 4 << 20;
 
@@ -29,13 +27,14 @@ pub(super) struct CheckQueue {
     /// The results of the checks that have left `waiting`.
     pub(super) done: Vec<Result<Checked, BatchError>>,
     pub(super) budget: Budget,
+    pub(super) decoders: Decoders,
 }
 
 impl CheckQueue {
     fn take_turn(mut self, place: Place) -> Self {
         self.budget.begin_turn(place);
         while let Some(check) = self.waiting.pop_front() {
-            match check.advance(&mut self.budget) {
+            match check.advance(&mut self.budget, &self.decoders) {
                 Progress::Done(result) => self.done.push(result),
                 Progress::Unfinished(check) => {
                     self.waiting.push_front(*check);
@@ -63,9 +62,7 @@ pub(crate) struct CheckThreads {
 impl CheckThreads {
     pub(crate) fn new(memory: &MemoryConfig) -> Self {
         let cores = available_parallelism().map_or(1, usize::from);
-        let heavy = (cores / 2)
-            .min(memory.bytes_for(MemoryShare::Decoders) / HEAVY_BYTES)
-            .max(1);
+        let heavy = (cores / 2).clamp(1, memory.decoders());
         Self {
             light: Arc::new(Semaphore::new(cores.clamp(2, LIGHT_THREADS_MAX).min(memory.decoders()))),
             heavy: Arc::new(Semaphore::new(heavy)),

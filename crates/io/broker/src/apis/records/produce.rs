@@ -319,7 +319,7 @@ impl BatchAppender<'_> {
         let unfinished = if self.has_unchecked {
             check
         } else {
-            match check.advance(&mut self.budget) {
+            match check.advance(&mut self.budget, &self.broker.shared.budgets.decoders) {
                 Progress::Done(Ok(checked)) if !self.gate.is_open(&target, &checked) => {
                     self.has_unchecked = true;
                     return Ok(Taken::Held(Box::new((target, checked))));
@@ -353,6 +353,7 @@ impl BatchAppender<'_> {
             waiting,
             done: Vec::new(),
             budget: self.budget,
+            decoders: self.broker.shared.budgets.decoders.clone(),
         };
         let (threads, pool) = (&self.broker.apis.check_threads, self.broker.replicas.pool());
         while !queue.waiting.is_empty() {

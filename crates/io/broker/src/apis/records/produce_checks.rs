@@ -5,7 +5,8 @@
 //! takes about a nanosecond.
 
 use records::{
-    AppendRules, Batch, BatchError, CheckedRecords, Compression, DECOMPRESSED_BYTES_CEILING, RecordView, TimestampType,
+    AppendRules, Batch, BatchError, CheckedRecords, Compression, DECOMPRESSED_BYTES_CEILING, Decoders, RecordView,
+    TimestampType,
 };
 use replicas::PartitionSettings;
 use schema_check::NamedIds;
@@ -20,6 +21,10 @@ const LIGHT_WORK: usize = 16 << 20;
 /// The async worker decompresses at most this multiple of a batch's size. Otherwise a stream of tiny requests could
 /// occupy it.
 const WORKER_RATIO: usize = 32;
+/// The memory for decompression on the async worker. It needs no reservation, because [`WORKER_WORK`] fills only a quarter.
+const WORKER_BYTES: usize = 4 * WORKER_WORK;
+/// The most memory that a compressor takes.
+const COMPRESSOR_BYTES: usize = 8 << 20;
 /// The compression ratio that is assumed before the check.
 const ASSUMED_RATIO: usize = 8;
 /// Checking this many uncompressed bytes is one unit of work.
@@ -109,6 +114,7 @@ impl BatchCheck {
         let rules = AppendRules {
             max_message_bytes: settings.max_message_bytes,
             max_decompressed_record_bytes: settings.max_decompressed_record_bytes,
+            reserved_bytes: WORKER_BYTES,
             compacted: settings.compacted,
             compression: settings.compression,
             compression_levels: settings.compression_levels,
@@ -134,9 +140,9 @@ impl BatchCheck {
     }
 
     /// Continues the check, and charges `budget` for it.
-    pub(super) fn advance(mut self, budget: &mut Budget) -> Progress {
+    pub(super) fn advance(mut self, budget: &mut Budget, decoders: &Decoders) -> Progress {
         if self.records.is_none() {
-            match self.check(budget) {
+            match self.check(budget, decoders) {
                 Ok(records) => self.records = records,
                 Err(error) => return Progress::Done(Err(error)),
             }
@@ -152,11 +158,13 @@ impl BatchCheck {
             return Progress::Unfinished(Box::new(self));
         };
         budget.work = left;
+        let _room = (budget.place != Place::Worker && records.recompression.is_some())
+            .then(|| decoders.reserve(self.rules.reserved_bytes + records.plain_bytes.min(COMPRESSOR_BYTES)));
         Progress::Done(self.into_stored(&records))
     }
 
     /// Checks header and records. Returns `None` if the work of this turn isn't enough.
-    fn check(&mut self, budget: &mut Budget) -> Result<Option<CheckedRecords>, BatchError> {
+    fn check(&mut self, budget: &mut Budget, decoders: &Decoders) -> Result<Option<CheckedRecords>, BatchError> {
         let size_bytes = self.batch.bytes.len();
         let least_work = match self.batch.header.compression() {
             Ok(Compression::None) | Err(_) => size_bytes / PLAIN_BYTES_PER_WORK,
@@ -182,17 +190,27 @@ impl BatchCheck {
         let limit = of_batch.min(budget.decompressed_bytes);
         let granted = limit.min(in_turn);
         let mut unused = granted;
-        let checked = match &mut self.schemas {
-            None => self.batch.check_records(&self.rules, &mut unused),
-            Some(schemas) => {
-                let mut visitor = |record: &RecordView<'_>| schemas.named.add(record);
-                self.batch.visit_records(&self.rules, &mut unused, Some(&mut visitor))
+        let (batch, rules, schemas) = (&self.batch, &mut self.rules, &mut self.schemas);
+        let mut walk = |reserved_bytes| {
+            (rules.reserved_bytes, unused) = (reserved_bytes, granted);
+            match schemas {
+                None => batch.check_records(rules, &mut unused),
+                Some(schemas) => {
+                    let mut visitor = |record: &RecordView<'_>| schemas.named.add(record);
+                    batch.visit_records(rules, &mut unused, Some(&mut visitor))
+                }
             }
+        };
+        let checked = if budget.place == Place::Worker || batch.header.compression() == Ok(Compression::None) {
+            walk(WORKER_BYTES)
+        } else {
+            decoders.run(&batch.bytes, decoders.share_bytes(), walk)
         };
         let used = granted - unused;
         budget.work = budget.work.saturating_sub(used.saturating_sub(least_work));
         let is_too_large = matches!(checked, Err(BatchError::DecompressedTooLarge { .. }));
-        if is_too_large && granted < limit {
+        let needs_memory = matches!(checked, Err(BatchError::NeedsMemory { .. }));
+        if (is_too_large && granted < limit) || (needs_memory && budget.place == Place::Worker) {
             return Ok(None);
         }
         budget.decompressed_bytes -= used;

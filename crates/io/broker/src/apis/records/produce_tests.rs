@@ -49,7 +49,7 @@ fn batch(keys: &[Option<&'static str>]) -> Bytes {
 fn check_within(mut check: BatchCheck, budget: &mut Budget) -> (Place, Result<Batch, BatchError>) {
     for place in [Place::Worker, Place::Light, Place::Heavy] {
         budget.begin_turn(place);
-        match check.advance(budget) {
+        match check.advance(budget, &records::Decoders::UNLIMITED) {
             Progress::Done(checked) => return (place, checked.map(|checked| checked.batch)),
             Progress::Unfinished(unfinished) => check = *unfinished,
         }

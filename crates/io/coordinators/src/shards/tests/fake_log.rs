@@ -67,6 +67,10 @@ impl FakeLog {
 }
 
 impl ShardLog for FakeLog {
+    fn decoders(&self) -> records::Decoders {
+        records::Decoders::UNLIMITED
+    }
+
     fn offsets(&self) -> Option<LogOffsets> {
         let inner = self.inner.lock();
         (!inner.deposed).then_some(LogOffsets {

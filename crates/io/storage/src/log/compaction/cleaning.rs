@@ -23,7 +23,7 @@ use std::io;
 
 use partition::compaction::{Compacted, CompactionPass};
 use partition::transaction_compaction::TransactionCompaction;
-use records::Batch;
+use records::{Batch, Decoders};
 use types::{Offset, ProducerId, TimestampMs};
 
 use crate::directory_health::RESUME_BYTES;
@@ -133,6 +133,12 @@ pub enum CleaningStep {
 }
 
 impl Cleaning {
+    /// Limits the memory for decompression.
+    pub fn within(mut self, decoders: Decoders) -> Self {
+        self.pass.decoders = decoders;
+        self
+    }
+
     /// The rules with which the pass was planned.
     #[must_use]
     pub fn rules(&self) -> Option<&CompactionConfig> {
@@ -211,7 +217,7 @@ impl Cleaning {
         if !self.transactions.supersedes(&batch.header) {
             return Ok(true);
         }
-        for record in batch.records()? {
+        for record in batch.stream(&self.pass.decoders) {
             let record = record?;
             let Some(key) = &record.key else { continue };
             if !self.pass.last.note(key, record.offset) {

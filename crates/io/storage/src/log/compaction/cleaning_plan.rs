@@ -112,6 +112,7 @@ impl Log {
                 now: input.now,
                 delete_retention_ms: rules.delete_retention_ms,
                 all_in_sync: input.all_in_sync,
+                decoders: records::Decoders::UNLIMITED,
             },
             last_of_producers: last_of_producers.collect(),
             stored_producers: self.producers.stored.clone(),

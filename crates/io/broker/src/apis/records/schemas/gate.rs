@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use metadata::schemas::{PROTECTED, SCHEMAS_TOPIC, is_registrys};
 use partition::Acks;
-use records::{AppendRules, Batch, DECOMPRESSED_BYTES_CEILING, RecordView};
+use records::{AppendRules, Batch, DECOMPRESSED_BYTES_CEILING, Decoders, RecordView};
 use replicas::AppendError;
 use schema::framing::SchemaId;
 use schema_check::{Answer, Inspection, Reason};
@@ -162,7 +162,8 @@ impl SchemaGate<'_> {
         let mut inspection = Inspection::new(topic, settings, answers);
         while inspection.judged < count_of(batch) {
             let (shared, rules) = (batch.clone(), check.rules);
-            let turn = move || take_turn(inspection, &shared, rules);
+            let decoders = broker.shared.budgets.decoders.clone();
+            let turn = move || take_turn(inspection, &shared, rules, &decoders);
             let turned = broker.apis.check_threads.inspect(broker.replicas.pool(), turn).await;
             let is_over = turned.is_none() || self.arrived.elapsed() > INSPECTION_MAX;
             inspection = turned.unwrap_or_else(|| Inspection::new(topic, settings, BTreeMap::new()));
@@ -209,7 +210,7 @@ fn count_of(batch: &Batch) -> usize {
 }
 
 /// Judges further records. Each turn decompresses anew, so that a waiting batch holds no more memory than it came with.
-fn take_turn(mut inspection: Inspection, batch: &Batch, mut rules: AppendRules) -> Inspection {
+fn take_turn(mut inspection: Inspection, batch: &Batch, mut rules: AppendRules, decoders: &Decoders) -> Inspection {
     // That limit is for the producer's codec, and the leader may have compressed the batch since.
     rules.max_decompressed_record_bytes = usize::MAX;
     let (began, mut end, mut bytes) = (Instant::now(), None, BYTES_PER_LOOK);
@@ -229,7 +230,10 @@ fn take_turn(mut inspection: Inspection, batch: &Batch, mut rules: AppendRules) 
             (record.key.unwrap_or_default().len() + record.value.unwrap_or_default().len()).max(BYTES_PER_LOOK / 8);
         inspection.judge(record);
     };
-    let walked = batch.visit_records(&rules, &mut { DECOMPRESSED_BYTES_CEILING }, Some(&mut visitor));
+    let walked = decoders.run(&batch.bytes, decoders.most_bytes(), |reserved_bytes| {
+        rules.reserved_bytes = reserved_bytes;
+        batch.visit_records(&rules, &mut { DECOMPRESSED_BYTES_CEILING }, Some(&mut visitor))
+    });
     if let Err(error) = walked {
         inspection.give_up(count_of(batch), &error.to_string());
     }
