@@ -14,7 +14,8 @@ use mirroring::Mirrors;
 use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
 use registry::Registry;
 use replicas::{
-    BlockingPool, BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager, SessionState,
+    BlockingPool, BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager,
+    ResponseRoom, SessionState,
 };
 use rpc::proto::QuorumStatusReply;
 use tiering::Tier;
@@ -151,6 +152,7 @@ impl BrokerContext {
 }
 
 /// A client's Kafka request, as an API handler receives it.
+#[derive(Clone)]
 pub struct ApiRequest {
     /// The request header.
     pub header: RequestHeader,
@@ -158,6 +160,20 @@ pub struct ApiRequest {
     pub body: Bytes,
     /// The connection that the request arrived on.
     pub client: Arc<ClientConnection>,
+    /// The memory of a listing. The API table sets it.
+    pub(crate) room: ResponseRoom,
+}
+
+impl ApiRequest {
+    pub(crate) fn new(header: RequestHeader, body: Bytes, client: Arc<ClientConnection>) -> Self {
+        let room = ResponseRoom::default();
+        Self {
+            header,
+            body,
+            client,
+            room,
+        }
+    }
 }
 
 impl std::fmt::Debug for ApiRequest {

@@ -36,7 +36,7 @@ pub use internal_topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, 
 pub use log_reader::{LogReadError, LogReader, RemoteRecords, SearchLimit, awaits_download};
 pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
 pub use manager::{FutureReplica, ReplicaManager, RescueError};
-pub use memory::{MemoryBudgets, MemoryPool, Pace, Reservation};
+pub use memory::{MemoryBudgets, MemoryPool, Pace, Part, Reservation, ResponseRoom};
 pub use metadata::MetadataConfirmation;
 pub use metadata::event_reports::report_events;
 pub use metadata::{

@@ -19,6 +19,7 @@ pub mod dead_letter;
 mod decode_guard;
 mod fetch_response;
 mod frame;
+mod list_response;
 mod metadata_response;
 mod own_tags;
 mod request;
@@ -32,12 +33,15 @@ pub use api_versions::api_versions_fallback;
 pub use apis::{
     ApiKey, ServedApi, advertised_min_version, request_header_version, response_header_version, served_api, served_apis,
 };
-pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body, check_response};
+pub use decode_guard::{
+    DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body, check_response, decoded_bytes,
+};
 pub use fetch_response::{
     FetchAbortedTransaction, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic,
 };
 pub use frame::{FrameError, FrameReader, FrameStep, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 pub use kafka_protocol::{messages, protocol};
+pub use list_response::EncodedList;
 pub use metadata_response::{ancestry_of, encode_metadata_response, encode_metadata_topic};
 pub use own_tags::{
     ACTIVITY_TAG, ANCESTRY_TAG, BALANCE_TAG, CUT_OFF_TAG, EVENTS_TAG, EXPECTED_TOPIC_TAG, FAILED_LOGINS_TAG,

@@ -42,6 +42,18 @@ pub(crate) enum ApiFault {
     /// A response could acknowledge something that the last restore point lacks.
     #[error("the broker stops, and its last restore point has begun")]
     Closed,
+    /// A request or its response can never fit into the node's memory.
+    #[error(
+        "a request or its response takes {bytes} bytes or more, and this node has {most} for one: raise its memory limit \
+         (klamm.memory.limit.bytes)"
+    )]
+    TooLarge { bytes: usize, most: usize },
+    /// A response that can't be built again finds no room while it waits for its client.
+    #[error(
+        "no memory is free for a response of {bytes} bytes: if this repeats, raise the node's memory limit \
+         (klamm.memory.limit.bytes)"
+    )]
+    NoMemory { bytes: usize },
     /// See CONN-11.
     #[error("the client has left while its request was waiting")]
     Abandoned,

@@ -116,11 +116,7 @@ impl LoneBroker {
             correlation_id: 7,
             client_id: None,
         };
-        ApiRequest {
-            header,
-            body: body.freeze(),
-            client: Arc::clone(&self.client),
-        }
+        ApiRequest::new(header, body.freeze(), Arc::clone(&self.client))
     }
 
     /// Dispatches a request to its handler.
@@ -167,14 +163,10 @@ where
     response
 }
 
-/// Reserves all of a pool but its overdraft.
-pub(crate) fn exhaust(pool: &Arc<replicas::MemoryPool>) -> Vec<replicas::Reservation> {
-    let mut all = Vec::new();
-    while let unused @ 1.. = pool.size_bytes() - pool.used_bytes() {
-        let mut room = pool.reservation();
-        assert!(room.try_grow(room.bytes() + unused.min(pool.size_bytes() / 4)));
-        all.push(room);
-    }
+/// Reserves all of a pool but its lane.
+pub(crate) fn exhaust(pool: &Arc<replicas::MemoryPool>) -> replicas::Reservation {
+    let mut all = pool.reservation();
+    assert!(all.try_grow(pool.unused_bytes()) && pool.unused_bytes() == 0);
     all
 }
 

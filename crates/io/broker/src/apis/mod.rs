@@ -24,6 +24,8 @@ mod audit_log;
 mod client_changes;
 mod controller_call;
 mod exchange;
+mod listing;
+mod reservation;
 mod state;
 mod table;
 

@@ -14,10 +14,12 @@ use wire::{DecodeError, ServedApi, api_versions_fallback, served_api};
 use super::access::{RequestAccess, denied};
 use super::controller_call::ApiError;
 use super::exchange::{ApiFault, Handled, Handling};
-use super::{configs, groups, node, records, security, share, share_groups, streams, topics, transactions};
+use super::{
+    configs, groups, node, records, reservation, security, share, share_groups, streams, topics, transactions,
+};
 use crate::context::{ApiRequest, BrokerContext, NodeContext};
 
-type Handler<Context> = fn(Arc<Context>, ApiRequest) -> Handling;
+pub(super) type Handler<Context> = fn(Arc<Context>, ApiRequest) -> Handling;
 
 /// The roles that serve an API, with their handlers.
 #[derive(Debug, Clone, Copy)]
@@ -254,43 +256,52 @@ pub(crate) fn dispatch(broker: &Arc<BrokerContext>, request: ApiRequest) -> Hand
 }
 
 fn start(broker: &Arc<BrokerContext>, request: ApiRequest) -> Handling {
-    let admitted = admit(request.header.api_key, request.header.api_version);
-    let admitted = admitted.map(|row| (row, row.handlers));
-    if_permitted(broker, request, admitted, |handlers, request| match handlers {
-        Handlers::Broker(handler) | Handlers::Each(handler, _) => handler(Arc::clone(broker), request),
-        Handlers::Both(handler) => handler(Arc::clone(&broker.node), request),
-    })
+    match admit(request.header.api_key, request.header.api_version) {
+        Ok(row) => match row.handlers {
+            Handlers::Broker(handler) | Handlers::Each(handler, _) => run(broker, row, handler, broker, request),
+            Handlers::Both(handler) => run(broker, row, handler, &broker.node, request),
+        },
+        Err(error) => not_served(&request, error),
+    }
 }
 
 /// Like [`dispatch`], for a request to a controller's listener.
 pub(crate) fn dispatch_on_controller(node: &Arc<NodeContext>, request: ApiRequest) -> Handling {
     let api_key = request.header.api_key;
-    let admitted = admit(api_key, request.header.api_version).and_then(|row| match row.handlers {
-        Handlers::Both(handler) | Handlers::Each(_, handler) => Ok((row, handler)),
-        Handlers::Broker(_) => Err(DecodeError::UnknownApi { api_key }),
-    });
-    if_permitted(node, request, admitted, |handler, request| {
-        handler(Arc::clone(node), request)
-    })
+    match admit(api_key, request.header.api_version) {
+        Ok(row) => match row.handlers {
+            Handlers::Both(handler) | Handlers::Each(_, handler) => run(node, row, handler, node, request),
+            Handlers::Broker(_) => not_served(&request, DecodeError::UnknownApi { api_key }),
+        },
+        Err(error) => not_served(&request, error),
+    }
 }
 
-/// Runs the handler of an admitted request, unless the client lacks the row's permission on the cluster.
-fn if_permitted<H>(
+/// Runs the handler of an admitted request, unless the request can never fit into the node's memory, or the client lacks
+/// the row's permission on the cluster.
+fn run<Context: Send + Sync + 'static>(
     node: &NodeContext,
+    row: &ApiRow,
+    handler: Handler<Context>,
+    context: &Arc<Context>,
     request: ApiRequest,
-    admitted: Result<(&ApiRow, H), DecodeError>,
-    run: impl FnOnce(H, ApiRequest) -> Handling,
 ) -> Handling {
-    match admitted {
-        Ok((row, handler)) => match row.refusal(node, &request) {
-            None => run(handler, request),
-            Some(refused) => Box::pin(ready(refused)),
+    let pool = &node.shared.budgets.responses;
+    let refused = match reservation::weigh(pool, row.key, &request) {
+        Ok(weight) => match row.refusal(node, &request) {
+            None => return reservation::start(pool, row.key, weight, handler, Arc::clone(context), request),
+            Some(refused) => refused,
         },
-        Err(_) if request.header.api_key == ApiKey::ApiVersions as i16 => {
-            Box::pin(ready(Ok(Some(api_versions_fallback(request.header.correlation_id)))))
-        }
-        Err(error) => Box::pin(ready(Err(ApiFault::Decode(error)))),
+        Err(fault) => Err(fault),
+    };
+    Box::pin(ready(refused))
+}
+
+fn not_served(request: &ApiRequest, error: DecodeError) -> Handling {
+    if request.header.api_key == ApiKey::ApiVersions as i16 {
+        return Box::pin(ready(Ok(Some(api_versions_fallback(request.header.correlation_id)))));
     }
+    Box::pin(ready(Err(ApiFault::Decode(error))))
 }
 
 fn admit(api_key: i16, version: i16) -> Result<&'static ApiRow, DecodeError> {
@@ -305,6 +316,10 @@ fn admit(api_key: i16, version: i16) -> Result<&'static ApiRow, DecodeError> {
 #[cfg(test)]
 #[path = "access_tests.rs"]
 mod access_tests;
+
+#[cfg(test)]
+#[path = "reservation_tests.rs"]
+mod reservation_tests;
 
 #[cfg(test)]
 #[path = "controller_tests.rs"]

@@ -30,7 +30,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use login::Session;
-use replicas::{MemoryBudgets, Pace, Reservation, misdirected};
+use replicas::{MemoryBudgets, Reservation, misdirected};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -40,7 +40,7 @@ use wire::{FrameError, RequestHeader, decode_body, decode_header};
 use super::dispatcher::Dispatcher;
 use super::in_flight::{DeepBytes, Done, InFlight, SHALLOW, Started};
 use super::incoming::{Incoming, NoRequest, Received, is};
-use super::outgoing;
+use super::outgoing::{self, Unwritten};
 use super::shared_stream::is_closed;
 use super::turns::{Turns, step};
 use crate::apis::{ApiFault, Handling, api_name};
@@ -215,6 +215,10 @@ impl Connection {
                     }
                     Err(NoRequest::Closed) => return End::Quiet("the client closed it"),
                     Err(NoRequest::TooSlow) => return End::SlowRequest,
+                    Err(NoRequest::TooLarge(fault)) => {
+                        closing = Some(End::Fault(fault));
+                        continue;
+                    }
                     Err(NoRequest::Frame(error)) => {
                         closing = Some(End::Frame(error));
                         continue;
@@ -279,11 +283,7 @@ impl Connection {
         }
         let api = api_name(header.api_key);
         self.metrics.requests.get_or_create(&ApiLabels { api }).inc();
-        let request = ApiRequest {
-            header,
-            body: frame,
-            client: Arc::clone(&self.client),
-        };
+        let request = ApiRequest::new(header, frame, Arc::clone(&self.client));
         let (turns, started) = (
             &self.settings.turns,
             Started {
@@ -365,17 +365,18 @@ impl Connection {
         self.observe(&done.started);
         let ConnectionSettings { memory, max_idle, .. } = &self.settings;
         let room = self.client.response_room.lock().take();
-        let must_yield = |pace: &Pace| {
-            room.as_ref().is_some_and(|room| pace.must_yield(room))
-                || (holds_requests && memory.produce_requests.waiting() + memory.other_requests.waiting() > 0)
-        };
+        let is_in_the_way =
+            || holds_requests && memory.produce_requests.waiting() + memory.other_requests.waiting() > 0;
         match done.handled {
             Ok(None) => Ok(()),
-            Ok(Some(frame)) => match outgoing::write(sink, frame, &memory.responses, *max_idle, must_yield).await {
-                Some(Ok(())) => Ok(()),
-                Some(Err(error)) => Err(End::Write(error)),
-                None => Err(End::Stalled),
-            },
+            Ok(Some(frame)) => {
+                let written = outgoing::write(sink, frame, room, &memory.responses, *max_idle, is_in_the_way).await;
+                written.map_err(|unwritten| match unwritten {
+                    Unwritten::Failed(error) => End::Write(error),
+                    Unwritten::Stalled => End::Stalled,
+                    Unwritten::NoMemory { bytes } => End::Fault(ApiFault::NoMemory { bytes }),
+                })
+            }
             Err(fault) => Err(End::Fault(fault)),
         }
     }

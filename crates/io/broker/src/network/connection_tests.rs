@@ -327,13 +327,51 @@ async fn a_member_that_waits_for_its_group_leaves_the_memory_to_the_other_member
 
 #[tokio::test(start_paused = true)]
 async fn requests_that_fill_the_pool_halfway_through_all_arrive() {
-    for bytes in [2_000_000, 5_000_000] {
+    for bytes in [2_000_000, 3_100_000] {
         let (memory, large) = (little_memory(), request(ApiKey::Produce, 1, bytes));
         let senders = (0..8).map(|_| async {
             let mut session = Session::within(&memory);
             session.takes(&large).await && session.script.polled() == [1]
         });
         assert_eq!(futures::future::join_all(senders).await, [true; 8]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_can_never_fit_closes_its_connection_at_once() {
+    for (key, bytes) in [(ApiKey::Produce, 5_000_000), (ApiKey::Metadata, 1_000_000)] {
+        let mut session = Session::new();
+        assert!(session.takes(&request(key, 1, bytes)[..10_000]).await);
+        assert!(session.task.is_finished());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_requests_wait_once_they_have_filled_their_pool() {
+    let (memory, mut sessions) = (little_memory(), Vec::new());
+    for _ in 0..300 {
+        let mut session = Session::within(&memory);
+        assert!(session.takes(&request(ApiKey::Produce, DELAYED, 16 << 10)).await);
+        sessions.push(session);
+    }
+    let started = || sessions.iter().filter(|it| !it.script.polled().is_empty()).count();
+    assert!((250..=256).contains(&started()));
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(started(), 300);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_unread_response_of_every_api_is_counted_or_dropped() {
+    for (api, has_room) in wire::served_apis().iter().flat_map(|api| [(api, true), (api, false)]) {
+        let (memory, key) = (little_memory(), ApiKey::try_from(api.key).unwrap());
+        let (mut session, pool) = (Session::within(&memory), &memory.responses);
+        let _all = (!has_room).then(|| exhaust(pool));
+        assert!(session.takes(&request(key, 1, 1)).await);
+        let chunks = vec![vec![0; 1 << 20].into()];
+        session.script.answer(1, Ok(Some(ResponseFrame { chunks })));
+        session.settle().await;
+        assert_eq!(session.task.is_finished(), !has_room, "{key:?}");
+        assert!(pool.used_bytes() >= 1 << 20, "{key:?}");
     }
 }
 

@@ -109,7 +109,7 @@ impl ControllerClients {
         body: Bytes,
     ) -> BoxFuture<'static, Option<ResponseFrame>> {
         let client = Arc::new(self.new_client(listener, address));
-        let handling = dispatch_on_controller(&self.node, ApiRequest { header, body, client });
+        let handling = dispatch_on_controller(&self.node, ApiRequest::new(header, body, client));
         handling.map(|handled| handled.ok().flatten()).boxed()
     }
 

@@ -1,7 +1,8 @@
 //! Reads the requests of a connection within the node's memory budgets.
 //!
 //! The reservation of a large request grows with the bytes that have arrived. So a client that only announces a request
-//! holds nothing, and one that waits for memory leaves its bytes in the socket.
+//! holds little, and one that waits for memory leaves its bytes in the socket. In a busy pool, a request reserves its whole
+//! size instead (POOL-2).
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -10,6 +11,11 @@ use tokio::io::AsyncRead;
 use tokio::time::timeout_at;
 use wire::messages::ApiKey;
 use wire::{FrameError, FrameReader, FrameStep};
+
+use crate::apis::ApiFault;
+
+/// What is read without a reservation. Two more bytes ensure that the API key is known by then.
+const UNRESERVED_BYTES: usize = MemoryPool::FREE_BYTES + 2;
 
 /// A whole request.
 pub(super) struct Received {
@@ -23,6 +29,8 @@ pub(super) enum NoRequest {
     Closed,
     /// Others wait for the memory of a request that hardly advances (POOL-3).
     TooSlow,
+    /// The request can never fit into its pool.
+    TooLarge(ApiFault),
     Frame(FrameError),
 }
 
@@ -33,6 +41,7 @@ pub(super) struct Incoming {
     /// Takes the place of `room` while that waits for more.
     growing: Option<BoxFuture<'static, Reservation>>,
     pace: Option<Pace>,
+    request_max_bytes: usize,
     frame_bytes: usize,
     /// The bytes of the frame that its pool knows to have moved.
     noted_bytes: usize,
@@ -45,6 +54,7 @@ impl Incoming {
             room: None,
             growing: None,
             pace: None,
+            request_max_bytes,
             frame_bytes: 0,
             noted_bytes: 0,
         }
@@ -83,12 +93,23 @@ impl Incoming {
                     } else {
                         &memory.other_requests
                     };
+                    let most = pool.request_bytes_max().min(self.request_max_bytes);
+                    if frame_bytes > most {
+                        let bytes = frame_bytes;
+                        return Err(NoRequest::TooLarge(ApiFault::TooLarge { bytes, most }));
+                    }
                     let mut room = self.room.take().unwrap_or_else(|| pool.reservation());
-                    if room.try_grow(bytes) {
+                    let before = room.bytes();
+                    if room.try_grow(bytes) && (bytes >= frame_bytes || pool.unused_bytes() >= most) {
+                        self.room = Some(room);
+                        continue;
+                    }
+                    room.shrink(before);
+                    if room.try_grow(frame_bytes) {
                         self.room = Some(room);
                     } else {
                         self.growing = Some(Box::pin(async move {
-                            room.grow(bytes).await;
+                            room.grow(frame_bytes).await;
                             room
                         }));
                     }
@@ -102,7 +123,7 @@ impl Incoming {
         let Some(room) = &self.room else {
             return self
                 .reader
-                .next_within(source, MemoryPool::FREE_BYTES)
+                .next_within(source, UNRESERVED_BYTES)
                 .await
                 .map_err(NoRequest::Frame);
         };

@@ -284,7 +284,7 @@ impl KafkaServer {
         let api_versions = |header, body| {
             remember_software(client, &header, &body);
             let client = Arc::new(ClientConnection::new(&accepted.name, accepted.peer, client.id));
-            let handling = dispatch(&self.broker, ApiRequest { header, body, client });
+            let handling = dispatch(&self.broker, ApiRequest::new(header, body, client));
             handling.map(|handled| handled.ok().flatten()).boxed()
         };
         let images = self.broker.images();

@@ -51,6 +51,11 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// records to be committed.
     fn on_committed(&self, _partition: PartitionIndex, _shard: &mut Self::Shard) {}
 
+    /// About how much memory an answer takes until its listing is encoded.
+    fn listed_bytes(response: &Response<Self>) -> usize {
+        super::listed_replies::by_text(response)
+    }
+
     /// Whether the request comes from a metrics scrape. Such a request only reads the shard, and is answered at once.
     fn is_scrape(_request: &Request<Self>) -> bool {
         false

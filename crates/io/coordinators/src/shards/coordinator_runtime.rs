@@ -118,6 +118,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         &self,
         partition: PartitionIndex,
         request: Request<Kind>,
+        write: Write,
     ) -> Result<Response<Kind>, ErrorCode> {
         let epoch = self.shards.read().get(&partition).map(|shard| shard.leader_epoch);
         let Some((replica, epoch)) = self.led_partition(partition).zip(epoch) else {
@@ -131,7 +132,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
                 Err(_) => Err(ErrorCode::CoordinatorNotAvailable),
             }
         };
-        let (response, ()) = try_join(self.ask_in_epoch(partition, epoch, request), barrier).await?;
+        let (response, ()) = try_join(self.ask_in_epoch(partition, epoch, request, write), barrier).await?;
         Ok(response)
     }
 
@@ -141,6 +142,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         partition: PartitionIndex,
         epoch: LeaderEpoch,
         request: Request<Kind>,
+        write: Write,
     ) -> Result<Response<Kind>, ErrorCode> {
         let handle = self
             .shards
@@ -149,7 +151,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
             .filter(|shard| shard.leader_epoch == epoch)
             .map(|shard| shard.handle.clone());
         let handle = handle.ok_or(ErrorCode::NotCoordinator)?;
-        handle.ask(request, Write::Records, self.kind.commit_timeout()).await
+        handle.ask(request, write, self.kind.commit_timeout()).await
     }
 
     /// The local replica of `partition`, if this broker runs that partition's shard.
@@ -163,11 +165,23 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
     where
         Request<Kind>: Clone,
     {
+        self.write_to_all(request, Write::Records).await
+    }
+
+    /// Like [`Self::ask_all`], with the `write` of [`Self::ask_to_write`].
+    pub(super) async fn write_to_all(
+        &self,
+        request: Request<Kind>,
+        write: Write,
+    ) -> Vec<Result<Response<Kind>, ErrorCode>>
+    where
+        Request<Kind>: Clone,
+    {
         let mut partitions: Vec<PartitionIndex> = self.shards.read().keys().copied().collect();
         partitions.sort_unstable();
         let asked = partitions
             .into_iter()
-            .map(|partition| self.ask(partition, request.clone()));
+            .map(|partition| self.ask_to_write(partition, request.clone(), write.clone()));
         futures::future::join_all(asked).await
     }
 

@@ -25,6 +25,7 @@ mod coordinator_runtime;
 mod group;
 mod held_replies;
 mod image_view;
+mod listed_replies;
 mod load_round;
 mod loader;
 mod partition_log;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
+use replicas::ResponseRoom;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{Notify, mpsc, oneshot};
 use types::{ErrorCode, TransactionMarker};
@@ -64,6 +65,8 @@ impl<Kind: CoordinatorKind> ShardState<Kind> {
 pub(super) enum Write {
     /// The records that the shard returns.
     Records,
+    /// The same for a listing, whose response counts towards this memory as soon as it exists.
+    Listing(ResponseRoom),
     /// The records that the shard returns, as part of a producer's transaction.
     RecordsIn(InTransaction),
     /// A transaction marker. The shard returns no records.

@@ -21,6 +21,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId};
 use super::coordinator_kind::{CoordinatorKind, Response};
 use super::held_replies::HeldReplies;
 use super::image_view::{ImageSource, ImageView};
+use super::listed_replies::counted;
 use super::load_round::LoadRound;
 use super::loader::{LoadError, load, replay};
 use super::shard_budget::ShardBudget;
@@ -308,8 +309,13 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
 
     /// Carries out the `effects` that the shard returned: appends the records, replays them into the shard, and
     /// replies.
-    fn execute_as(&mut self, write: Write, effects: ShardEffects<Kind::Shard>) {
+    fn execute_as(&mut self, write: Write, mut effects: ShardEffects<Kind::Shard>) {
         let appended = match write {
+            Write::Listing(room) => {
+                let replies = std::mem::take(&mut effects.replies).into_iter();
+                effects.replies = replies.map(|reply| counted::<Kind>(reply, &room)).collect();
+                self.append(&effects.records, None)
+            }
             Write::Records => self.append(&effects.records, None),
             Write::RecordsIn(transaction) => self.append(&effects.records, Some(transaction)),
             Write::Marker(marker) => self

@@ -156,8 +156,18 @@ impl TransactionCoordinator {
     }
 
     /// Lists the transactional ids of every shard on this broker.
-    pub async fn list(&self, filters: ListTransactions) -> Vec<Result<TransactionResponse, ErrorCode>> {
-        let answers = self.runtime.ask_all(TransactionRequest::List(filters)).await;
+    pub async fn list(
+        &self,
+        filters: ListTransactions,
+        room: &replicas::ResponseRoom,
+    ) -> Vec<Result<TransactionResponse, ErrorCode>> {
+        let answers = self
+            .runtime
+            .write_to_all(
+                TransactionRequest::List(filters),
+                super::shard_handle::Write::Listing(room.clone()),
+            )
+            .await;
         answers
             .into_iter()
             .map(|answer| answer.and_then(unless_refused))

@@ -1,11 +1,14 @@
 //! Memory that clients reserve before the broker allocates it for them. Every reservation succeeds in the end:
 //!
-//! - POOL-1: the first [`MemoryPool::FREE_BYTES`] of a reservation count as part of its connection. So small requests and
-//!   responses never wait. Larger ones wait in the order of their arrival.
-//! - POOL-2: one reservation at a time may exceed the pool: the overdraft. It serves what is too large for the pool. It
-//!   also ends the deadlock of reservations that fill the pool, and all need more.
+//! - POOL-1: up to [`MemoryPool::FREE_BYTES`] count as part of the connection, and never wait. An eighth of a pool is its
+//!   lane, which large requests and responses can't fill. So small ones wait only when they have filled it themselves. The
+//!   rest is given out in the order of arrival.
+//! - POOL-2: nothing that waits holds memory that another waiter needs. A response waits with nothing. A request keeps what
+//!   it has received, so it may reserve in steps only while the largest request would still fit.
 //! - POOL-3: while others wait, a client that hardly moves its bytes loses its connection. That doesn't happen while the
 //!   pool as a whole moves, because a full link slows all clients alike.
+//! - POOL-4: listings, the responses that describe the cluster, take at most half of a pool. They wait for that half before
+//!   they join the queue, so fetches don't wait behind them.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -22,12 +25,18 @@ const PERIOD: Duration = Duration::from_secs(2);
 /// A transfer that needs more periods is too slow. By default, clients give up a request after 30 s.
 const PERIODS_MAX: usize = 16;
 
+/// A reservation of up to this size prefers the lane. Larger ones may use only half of it.
+const SMALL_BYTES: usize = 32 << 10;
+/// The listings' half of a pool is counted in this many parts.
+const LISTING_PARTS: usize = 1 << 20;
+
 /// A number of bytes that clients share.
 #[derive(Debug)]
 pub struct MemoryPool {
     size_bytes: usize,
     unused: Arc<Semaphore>,
-    overdraft: Arc<Semaphore>,
+    lane_used_bytes: AtomicUsize,
+    listings: Arc<Semaphore>,
     waiting: AtomicUsize,
     shortages: AtomicU64,
     /// The bytes that paced transfers have moved. It wraps around.
@@ -36,7 +45,7 @@ pub struct MemoryPool {
 
 impl MemoryPool {
     /// See POOL-1.
-    pub const FREE_BYTES: usize = 32 << 10;
+    pub const FREE_BYTES: usize = 8 << 10;
 
     /// How long a fetch waits for memory. Its own `max_wait_ms` doesn't apply, because it would lose its place in the queue
     /// each time. By default, clients give up a request after 30 s.
@@ -47,12 +56,18 @@ impl MemoryPool {
     pub fn new(size_bytes: usize) -> Arc<Self> {
         Arc::new(Self {
             size_bytes,
-            unused: Arc::new(Semaphore::new(size_bytes)),
-            overdraft: Arc::new(Semaphore::new(1)),
+            unused: Arc::new(Semaphore::new(Self::without_lane(size_bytes))),
+            lane_used_bytes: AtomicUsize::new(0),
+            listings: Arc::new(Semaphore::new(LISTING_PARTS)),
             waiting: AtomicUsize::new(0),
             shortages: AtomicU64::new(0),
             moved_bytes: AtomicUsize::new(0),
         })
+    }
+
+    /// The part of a pool of this size that isn't its lane.
+    fn without_lane(size_bytes: usize) -> usize {
+        size_bytes - size_bytes / 8
     }
 
     /// A reservation of only the free bytes.
@@ -62,7 +77,8 @@ impl MemoryPool {
             pool: Arc::clone(self),
             bytes: Self::FREE_BYTES,
             share: None,
-            overdraft: None,
+            lane_bytes: 0,
+            listing: None,
         }
     }
 
@@ -74,18 +90,35 @@ impl MemoryPool {
         let unused = whole.saturating_sub(self.used_bytes());
         let spare = unused * unused / whole * unused / whole / 8;
         let mut reservation = self.reservation();
-        reservation.try_grow(wanted.min(spare.max(self.size_bytes / 2048)));
+        if !reservation.try_grow(wanted.min(spare.max(self.size_bytes() / 2048).max(SMALL_BYTES))) {
+            reservation.try_grow(wanted.min(SMALL_BYTES));
+        }
         reservation
     }
 
-    /// The size without the overdraft.
+    /// The size with the lane.
     pub fn size_bytes(&self) -> usize {
         self.size_bytes
     }
 
-    /// The reserved bytes without the overdraft.
+    /// The reserved bytes.
     pub fn used_bytes(&self) -> usize {
-        self.size_bytes - self.unused.available_permits()
+        Self::without_lane(self.size_bytes()).saturating_sub(self.unused_bytes()) + self.lane_used_bytes.load(Relaxed)
+    }
+
+    /// The bytes that a large reservation can get now.
+    pub fn unused_bytes(&self) -> usize {
+        self.unused.available_permits()
+    }
+
+    /// The size of the largest request (POOL-2).
+    pub fn request_bytes_max(&self) -> usize {
+        self.size_bytes() / 4 * 3
+    }
+
+    /// The memory of the largest listing (POOL-4).
+    pub fn listing_bytes_max(&self) -> usize {
+        self.size_bytes() / 2
     }
 
     /// The number of reservations that wait.
@@ -118,7 +151,8 @@ pub struct Reservation {
     pool: Arc<MemoryPool>,
     bytes: usize,
     share: Option<OwnedSemaphorePermit>,
-    overdraft: Option<OwnedSemaphorePermit>,
+    lane_bytes: usize,
+    listing: Option<OwnedSemaphorePermit>,
 }
 
 impl Reservation {
@@ -142,32 +176,39 @@ impl Reservation {
 
     /// Grows to at least `bytes`, if that needs no wait.
     pub fn try_grow(&mut self, bytes: usize) -> bool {
-        if bytes > self.bytes && self.overdraft.is_none() {
-            let take = |missing| Arc::clone(&self.pool.unused).try_acquire_many_owned(missing).ok();
-            let Some(more) = self.missing(bytes).and_then(take) else {
-                return false;
-            };
-            self.add(more);
-        }
-        self.bytes = self.bytes.max(bytes);
-        true
+        bytes <= self.bytes || (bytes <= SMALL_BYTES && self.try_lane(bytes)) || self.try_share(bytes)
     }
 
-    /// Grows to at least `bytes`.
+    /// Like [`Self::try_grow`], for a response that exists already and therefore can't wait.
+    pub fn try_keep(&mut self, bytes: usize) -> bool {
+        self.try_grow(bytes) || self.try_lane(bytes)
+    }
+
+    /// Like [`Self::try_grow`], for a listing (POOL-4).
+    pub fn try_list(&mut self, bytes: usize) -> bool {
+        if bytes <= self.bytes || (bytes <= SMALL_BYTES && self.try_lane(bytes)) {
+            return true;
+        }
+        let missing = self.listing_parts(bytes).saturating_sub(permits(self.listing.as_ref()));
+        match Arc::clone(&self.pool.listings).try_acquire_many_owned(count(missing)) {
+            Ok(parts) if self.try_share(bytes) => {
+                merge(&mut self.listing, parts);
+                true
+            }
+            _ => bytes <= self.pool.size_bytes() / 64 && self.try_lane(bytes),
+        }
+    }
+
+    /// Grows to at least `bytes`. More than the pool has takes all of it, so that a stored batch of any size can be read.
     pub async fn grow(&mut self, bytes: usize) {
         if self.try_grow(bytes) {
             return;
         }
-        let (pool, missing) = (Arc::clone(&self.pool), self.missing(bytes));
+        let pool = Arc::clone(&self.pool);
         let _waiting = Waiting::new(&pool);
-        tokio::select! {
-            biased;
-            Ok(more) = Arc::clone(&pool.unused).acquire_many_owned(missing.unwrap_or(0)), if missing.is_some() => self.add(more),
-            overdraft = Arc::clone(&pool.overdraft).acquire_owned(), if missing.is_none() || !self.is_free() => {
-                (self.share, self.overdraft) = (None, overdraft.ok());
-            }
+        if let Ok(more) = Arc::clone(&pool.unused).acquire_many_owned(self.missing(bytes)).await {
+            self.add(more, bytes);
         }
-        self.bytes = bytes;
     }
 
     /// Like [`Self::grow`], for a holder that has allocated nothing yet. It holds nothing while it waits.
@@ -178,29 +219,101 @@ impl Reservation {
         }
     }
 
+    /// Like [`Self::exchange`], for a listing (POOL-4).
+    pub async fn list(&mut self, bytes: usize) {
+        if self.try_list(bytes) {
+            return;
+        }
+        self.shrink(0);
+        let (pool, parts) = (Arc::clone(&self.pool), count(self.listing_parts(bytes)));
+        let waiting = Waiting::new(&pool);
+        self.listing = Arc::clone(&pool.listings).acquire_many_owned(parts).await.ok();
+        drop(waiting);
+        self.grow(bytes).await;
+    }
+
     /// Returns what exceeds `bytes`.
     pub fn shrink(&mut self, bytes: usize) {
-        let surplus = self.bytes.saturating_sub(bytes.max(MemoryPool::FREE_BYTES));
-        self.bytes -= surplus;
-        if self.is_free() {
-            (self.share, self.overdraft) = (None, None);
-        } else if let Some(share) = &mut self.share {
-            drop(share.split(surplus));
+        self.bytes = self.bytes.min(bytes).max(MemoryPool::FREE_BYTES);
+        let kept = if self.is_free() { 0 } else { self.bytes };
+        keep(&mut self.share, kept);
+        self.keep_lane(kept - permits(self.share.as_ref()));
+        if self.listing.is_some() {
+            let parts = self.listing_parts(kept);
+            keep(&mut self.listing, parts);
         }
     }
 
-    /// `None` if only the overdraft can serve this size.
-    fn missing(&self, bytes: usize) -> Option<u32> {
-        u32::try_from(bytes - self.bytes)
-            .ok()
-            .filter(|_| bytes <= self.pool.size_bytes / 2)
+    fn try_lane(&mut self, bytes: usize) -> bool {
+        let missing = bytes.saturating_sub(self.lane_bytes + permits(self.share.as_ref()));
+        let most = self.pool.size_bytes() / if bytes <= SMALL_BYTES { 8 } else { 16 };
+        let add = |used: usize| used.checked_add(missing).filter(|used| *used <= most);
+        let fits = self.pool.lane_used_bytes.try_update(Relaxed, Relaxed, add).is_ok();
+        if fits {
+            (self.bytes, self.lane_bytes) = (bytes, self.lane_bytes + missing);
+        }
+        fits
     }
 
-    fn add(&mut self, more: OwnedSemaphorePermit) {
-        match &mut self.share {
-            Some(share) => share.merge(more),
-            None => self.share = Some(more),
+    fn try_share(&mut self, bytes: usize) -> bool {
+        let Ok(more) = Arc::clone(&self.pool.unused).try_acquire_many_owned(self.missing(bytes)) else {
+            return false;
+        };
+        self.add(more, bytes);
+        true
+    }
+
+    /// Takes the [`Self::missing`] permits, and leaves the lane.
+    fn add(&mut self, more: OwnedSemaphorePermit, bytes: usize) {
+        merge(&mut self.share, more);
+        self.bytes = bytes;
+        self.keep_lane(0);
+    }
+
+    fn keep_lane(&mut self, most: usize) {
+        if self.lane_bytes > most {
+            self.pool.lane_used_bytes.fetch_sub(self.lane_bytes - most, Relaxed);
+            self.lane_bytes = most;
         }
+    }
+
+    fn missing(&self, bytes: usize) -> u32 {
+        let most = MemoryPool::without_lane(self.pool.size_bytes());
+        count(bytes.min(most).saturating_sub(permits(self.share.as_ref())))
+    }
+
+    fn listing_parts(&self, bytes: usize) -> usize {
+        let most = self.pool.listing_bytes_max().max(1);
+        (bytes.min(most) * LISTING_PARTS).div_ceil(most)
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.keep_lane(0);
+    }
+}
+
+fn count(permits: usize) -> u32 {
+    u32::try_from(permits).unwrap_or(u32::MAX)
+}
+
+fn permits(held: Option<&OwnedSemaphorePermit>) -> usize {
+    held.map_or(0, OwnedSemaphorePermit::num_permits)
+}
+
+fn merge(held: &mut Option<OwnedSemaphorePermit>, more: OwnedSemaphorePermit) {
+    match held {
+        Some(held) => held.merge(more),
+        None => *held = Some(more),
+    }
+}
+
+/// Returns the permits above `most`.
+fn keep(held: &mut Option<OwnedSemaphorePermit>, most: usize) {
+    match held {
+        Some(held) if most > 0 => drop(held.split(held.num_permits().saturating_sub(most))),
+        _ => *held = None,
     }
 }
 
@@ -253,13 +366,46 @@ impl Pace {
     pub fn must_yield(&self, room: &Reservation) -> bool {
         let pool = room.pool();
         let moved = pool.moved_bytes.load(Relaxed).wrapping_sub(self.moved_by_all);
-        !room.is_free() && pool.waiting() > 0 && (room.overdraft.is_some() || moved < pool.size_bytes / PERIODS_MAX)
+        // The moving bytes of others don't help those who wait for such a reservation.
+        let is_in_the_way = room.listing.is_some() || room.bytes > pool.size_bytes() / 2;
+        !room.is_free() && pool.waiting() > 0 && (is_in_the_way || moved < pool.size_bytes() / PERIODS_MAX)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn listings_leave_room_for_fetches_and_for_small_responses() {
+        let pool = MemoryPool::new(32 << 20);
+        let listing = |bytes| {
+            let mut room = pool.reservation();
+            room.try_list(bytes).then_some(room)
+        };
+        let held = Vec::from_iter(std::iter::from_fn(|| listing(4 << 20)));
+        assert_eq!(held.len(), 4);
+        let mut next = pool.reservation();
+        let mut waiting = Box::pin(next.list(4 << 20));
+        assert!(futures::poll!(&mut waiting).is_pending());
+        assert!(pool.reservation().try_grow(8 << 20));
+        assert!(listing(20_000).is_some() && listing(200_000).is_some());
+        drop(held);
+        waiting.await;
+        next.shrink(100_000);
+        assert_eq!(pool.used_bytes(), 100_000);
+    }
+
+    #[test]
+    fn small_reservations_count_in_full() {
+        let pool = MemoryPool::new(4 << 20);
+        let small = || {
+            let mut room = pool.reservation();
+            room.try_grow(16 << 10).then_some(room)
+        };
+        assert_eq!(Vec::from_iter(std::iter::from_fn(small).take(1000)).len(), 256);
+        assert_eq!(pool.used_bytes(), 0);
+    }
 
     #[test]
     fn cut_responses_are_a_shortage_when_dozens_of_consumers_share_the_pool() {

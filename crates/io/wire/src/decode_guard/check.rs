@@ -155,6 +155,13 @@ pub fn check_body(api_key: i16, version: i16, body: &[u8]) -> Result<usize, Guar
     walk::walk(schema, Direction::Request, version, body)
 }
 
+/// About how much memory the handler of a request takes for its elements. 0 if the request is invalid.
+#[must_use]
+pub fn decoded_bytes(api_key: i16, version: i16, body: &[u8]) -> usize {
+    let weighed = schemas::of(api_key).and_then(|schema| walk::weigh(schema, version, body).ok());
+    weighed.unwrap_or(0)
+}
+
 /// Checks that the body of a response has the bytes for every count that it declares.
 pub fn check_response(api_key: i16, version: i16, body: &[u8]) -> Result<(), GuardError> {
     match response_schemas::of(api_key) {

@@ -25,5 +25,7 @@ mod tests;
 mod walk;
 
 pub(crate) use check::check_header;
-pub use check::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body, check_response};
+pub use check::{
+    DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body, check_response, decoded_bytes,
+};
 use check::{RESPONSE_ELEMENTS_MAX, UNKNOWN_TAGGED_FIELDS_MAX};

@@ -13,6 +13,9 @@ use super::{
 /// The maximum length of a string. Kafka also applies it to compact strings, whose varint could declare more.
 const STRING_BYTES_MAX: usize = i16::MAX as usize;
 
+/// The usual memory for an element of a request: decoded, in the handler's own form, and as a result.
+const ELEMENT_BYTES: usize = 384;
+
 /// What the bytes are. A response has wider limits, because it can describe a whole cluster, and no handler works on it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Direction {
@@ -22,13 +25,25 @@ pub(super) enum Direction {
 
 /// Checks a message's `body` against its schema. Returns the number of bytes that belong to the message.
 pub(super) fn walk(schema: &Schema, direction: Direction, version: i16, body: &[u8]) -> Result<usize, GuardError> {
+    Ok(walked(schema, direction, version, body)?.offset())
+}
+
+/// Like [`walk`] for a request, but returns about how much memory its handler takes for its elements and their names.
+pub(super) fn weigh(schema: &Schema, version: i16, body: &[u8]) -> Result<usize, GuardError> {
+    let cursor = walked(schema, Direction::Request, version, body)?;
+    let tagged_fields = UNKNOWN_TAGGED_FIELDS_MAX - cursor.unknown_tagged_fields_left;
+    let elements = DECODED_ELEMENTS_MAX - cursor.elements_left + tagged_fields;
+    Ok(elements * ELEMENT_BYTES + REPEATED_BYTES_MAX - cursor.repeated_bytes_left)
+}
+
+fn walked<'a>(schema: &Schema, direction: Direction, version: i16, body: &'a [u8]) -> Result<Cursor<'a>, GuardError> {
     let mut cursor = Cursor::new(body, direction);
     let walk = Walk {
         version,
         flexible: version >= schema.flexible_since,
     };
     walk.structure(&mut cursor, schema.fields)?;
-    Ok(cursor.offset())
+    Ok(cursor)
 }
 
 /// Reads a request's bytes in order, and enforces the per-request limits, such as that on array elements.

@@ -19,7 +19,8 @@ use wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 
 use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::ApiError;
-use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::exchange::{Handled, decode, text};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, NodeContext};
 
 /// The configuration source of client metrics subscriptions (KIP-714).
@@ -47,13 +48,17 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
     };
     // Only a large request pays for counting the topics.
     let (mut key_count, limit) = (0, LazyCell::new(|| keys_max(&node)));
-    let results = body.resources.iter().map(|resource| {
+    let mut results = Listing::new(&node, &header, &request.room);
+    for resource in &body.resources {
         let result = DescribeConfigsResult::default()
             .with_resource_type(resource.resource_type)
             .with_resource_name(resource.resource_name.clone());
         let (kind, name) = (i32::from(resource.resource_type), resource.resource_name.as_str());
         let permitted = if key_count >= CONTROLLER_GROUPS * KEYS_PER_RESOURCE && key_count >= *limit {
             let message = format!("this node describes at most {} settings at a time", *limit);
+            Err(ApiError::new(ErrorCode::InvalidRequest, message))
+        } else if request.room.refuses_more() {
+            let message = "the response is too large: ask for fewer resources, or raise klamm.memory.limit.bytes";
             Err(ApiError::new(ErrorCode::InvalidRequest, message))
         } else {
             access.check_config(Operation::DescribeConfigs, kind, name)
@@ -65,19 +70,20 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
             .map(|key| key.as_str())
             .collect();
         let is_wanted = |key: &str| wanted.is_empty() || wanted.contains(key);
-        match permitted.and_then(|()| describe(&node, resource, is_wanted, detail)) {
-            Ok(mut configs) => {
-                key_count += configs.len();
-                configs.retain(|config| is_wanted(&config.name));
-                result.with_configs(configs)
-            }
-            Err(refused) => result
-                .with_error_code(refused.code.code())
-                .with_error_message(Some(refused.text().unwrap_or_default())),
-        }
-    });
-    let response = DescribeConfigsResponse::default().with_results(results.collect());
-    respond(&header, &response)
+        results.push(
+            &match permitted.and_then(|()| describe(&node, resource, is_wanted, detail)) {
+                Ok(mut configs) => {
+                    key_count += configs.len();
+                    configs.retain(|config| is_wanted(&config.name));
+                    result.with_configs(configs)
+                }
+                Err(refused) => result
+                    .with_error_code(refused.code.code())
+                    .with_error_message(Some(refused.text().unwrap_or_default())),
+            },
+        )?;
+    }
+    results.respond(|results| DescribeConfigsResponse::default().with_results(results))
 }
 
 /// The number of keys after which a request's remaining resources are refused. A few bytes of a request can ask for

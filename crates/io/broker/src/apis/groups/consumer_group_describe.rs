@@ -7,13 +7,14 @@ use coordinator::record::Assignment;
 use coordinator::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedConsumer, GroupRequest};
 use futures::future::join_all;
 use metadata::MetadataImage;
+use replicas::ResponseRoom;
 use types::ErrorCode;
 use wire::messages::consumer_group_describe_response::{
     Assignment as WireAssignment, DescribedGroup, Member, TopicPartitions,
 };
 use wire::messages::{self, GroupId};
 
-use super::group_answers::{HIDDEN_TOPICS, ask, check_group, pick, wire_group, wire_text};
+use super::group_answers::{HIDDEN_TOPICS, check_group, pick, read, wire_group, wire_text};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
@@ -29,7 +30,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: messages::ConsumerGroupDescribeRequest = decode(&header, request.body)?;
-    let described = body.group_ids.iter().map(|group| describe(&broker, &access, group));
+    let described = body
+        .group_ids
+        .iter()
+        .map(|group| describe(&broker, &access, &request.room, group));
     let image = broker.shared.image.load_full();
     let groups = join_all(described).await.into_iter().zip(&body.group_ids);
     let groups = groups.map(|(answer, group)| match answer {
@@ -52,6 +56,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn describe(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
+    room: &ResponseRoom,
     group: &GroupId,
 ) -> Result<ConsumerGroupDescribeResponse, ErrorCode> {
     check_group(access, Operation::Describe, group)?;
@@ -59,7 +64,7 @@ async fn describe(
         group_id: group.0.to_string(),
     };
     let request = GroupRequest::ConsumerGroupDescribe(asked);
-    ask(broker, &group.0, request, pick!(ConsumerGroupDescribe)).await
+    read(broker, room, &group.0, request, pick!(ConsumerGroupDescribe)).await
 }
 
 /// As in Kafka, a group is shown only if the client may describe all topics that its members are assigned.

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use access::{Operation, Resource};
 use coordinator::{DescribeGroupRequest, DescribeGroupResponse, GroupRequest};
 use futures::future::join_all;
+use replicas::ResponseRoom;
 use types::ErrorCode;
 use wire::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use wire::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId};
 
-use super::group_answers::{ask, pick, wire_group, wire_text};
+use super::group_answers::{pick, read, wire_group, wire_text};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
@@ -26,7 +27,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let described = body
         .groups
         .iter()
-        .map(|group| describe(&broker, &access, group, version));
+        .map(|group| describe(&broker, &access, &request.room, group, version));
     let with_operations = version >= FIRST_VERSION_WITH_OPERATIONS && body.include_authorized_operations;
     let groups = join_all(described)
         .await
@@ -52,6 +53,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn describe(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
+    room: &ResponseRoom,
     group: &GroupId,
     version: i16,
 ) -> Result<DescribeGroupResponse, ErrorCode> {
@@ -60,7 +62,7 @@ async fn describe(
         api_version: version,
         group_id: group.0.to_string(),
     });
-    ask(broker, &group.0, request, pick!(DescribeGroup)).await
+    read(broker, room, &group.0, request, pick!(DescribeGroup)).await
 }
 
 fn to_response(answer: DescribeGroupResponse, version: i16, operations: i32) -> DescribedGroup {

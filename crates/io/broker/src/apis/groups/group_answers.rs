@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use access::{Operation, Resource};
 use coordinator::{CommitOrigin, GroupRequest, LATE_COMMIT, OffsetCommitResponse};
+use replicas::ResponseRoom;
 use types::{ErrorCode, ProducerId};
 use wire::messages::GroupId;
 use wire::protocol::StrBytes;
@@ -28,6 +29,21 @@ pub(crate) async fn ask<T>(
     pick: fn(coordinator::GroupResponse) -> Option<T>,
 ) -> Result<T, ErrorCode> {
     let answer = broker.groups.ask(group_id, request).await?;
+    pick(answer).ok_or(ErrorCode::UnknownServerError)
+}
+
+/// Like [`ask`], for a listing. The coordinator counts its answer towards `room`.
+///
+/// # Errors
+/// As [`ask`].
+pub(crate) async fn read<T>(
+    broker: &BrokerContext,
+    room: &ResponseRoom,
+    group_id: &str,
+    request: GroupRequest,
+    pick: fn(coordinator::GroupResponse) -> Option<T>,
+) -> Result<T, ErrorCode> {
+    let answer = broker.groups.read(group_id, request, room).await?;
     pick(answer).ok_or(ErrorCode::UnknownServerError)
 }
 

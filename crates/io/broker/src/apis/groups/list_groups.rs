@@ -33,7 +33,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         types: body.types_filter.iter().map(ToString::to_string).collect(),
     };
     let mut response = ListGroupsResponse::default();
-    for answer in broker.groups.list_groups(&asked).await {
+    for answer in broker.groups.list_groups(&asked, &request.room).await {
         let (error, groups) = match answer {
             Ok(GroupResponse::ListGroups(listed)) => (listed.error, listed.groups),
             Ok(_) => (ErrorCode::UnknownServerError, Vec::new()),

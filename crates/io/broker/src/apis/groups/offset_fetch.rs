@@ -8,7 +8,7 @@ use coordinator::{FetchedOffset, GroupRequest, OffsetFetchRequest, OffsetFetchRe
 use futures::future::join_all;
 use metadata::MetadataImage;
 use metadata::levels::Level;
-use replicas::TRANSACTIONS_TOPIC;
+use replicas::{ResponseRoom, TRANSACTIONS_TOPIC};
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 use wire::messages;
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -17,7 +17,7 @@ use wire::messages::offset_fetch_response::{
     OffsetFetchResponseTopics,
 };
 
-use super::group_answers::{ask, owned, pick, wire_group};
+use super::group_answers::{owned, pick, read, wire_group};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text, topic_name, wire_topic};
 use crate::apis::own_calls::saved_offsets;
@@ -60,7 +60,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             let member = member_id.filter(|_| version >= FIRST_VERSION_WITH_MEMBERS);
             let member = member.map(|id| (id, group.member_epoch));
             let group_id = group.group_id.0.to_string();
-            fetch(&broker, &access, group_id, topics.clone(), member, stability)
+            fetch(
+                &broker,
+                &access,
+                &request.room,
+                group_id,
+                topics.clone(),
+                member,
+                stability,
+            )
         });
         let answers = join_all(asked).await.into_iter().zip(&topics);
         let groups = answers.zip(&body.groups).map(|((answer, topics), asked)| {
@@ -81,7 +89,16 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .collect()
     });
     let group_id = body.group_id.0.to_string();
-    let mut answer = fetch(&broker, &access, group_id, topics.clone(), None, stability).await;
+    let mut answer = fetch(
+        &broker,
+        &access,
+        &request.room,
+        group_id,
+        topics.clone(),
+        None,
+        stability,
+    )
+    .await;
     if version < FIRST_VERSION_WITH_ERROR && !answer.error.is_none() {
         // Before version 2, the response has no field for the group's error. Every partition carries it instead.
         answer.offsets = failed(topics.clone().unwrap_or_default(), answer.error);
@@ -111,6 +128,7 @@ fn stability(broker: &BrokerContext, require_stable: bool) -> Stability {
 async fn fetch(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
+    room: &ResponseRoom,
     group_id: String,
     topics: Option<Vec<TopicPartitions>>,
     member: Option<(String, i32)>,
@@ -124,7 +142,16 @@ async fn fetch(
         stability,
     };
     let answer = match access.check(Operation::Describe, Resource::group(&group_id)) {
-        Ok(()) => ask(broker, &group_id, GroupRequest::OffsetFetch(asked), pick!(OffsetFetch)).await,
+        Ok(()) => {
+            read(
+                broker,
+                room,
+                &group_id,
+                GroupRequest::OffsetFetch(asked),
+                pick!(OffsetFetch),
+            )
+            .await
+        }
         Err(error) => Err(error),
     };
     let mut answer = answer.unwrap_or_else(|error| OffsetFetchResponse {
@@ -208,7 +235,7 @@ fn group_to_response(answer: OffsetFetchResponse, asked: Option<&[TopicPartition
                 .with_partition_index(offset.partition.0)
                 .with_committed_offset(offset.offset.0)
                 .with_committed_leader_epoch(offset.leader_epoch.0)
-                .with_metadata(Some(text(&offset.metadata)))
+                .with_metadata(Some(offset.metadata.into()))
                 .with_error_code(offset.error.code())
         });
         OffsetFetchResponseTopics::default()
@@ -264,7 +291,7 @@ fn to_response(
             let partition = OffsetFetchResponsePartition::default()
                 .with_partition_index(offset.partition.0)
                 .with_committed_offset(offset.offset.0)
-                .with_metadata(Some(text(&offset.metadata)))
+                .with_metadata(Some(offset.metadata.into()))
                 .with_error_code(offset.error.code());
             if version >= FIRST_VERSION_WITH_LEADER_EPOCH {
                 partition.with_committed_leader_epoch(offset.leader_epoch.0)

@@ -10,7 +10,8 @@ use wire::messages::describe_producers_response::{PartitionResponse, ProducerSta
 use wire::messages::{DescribeProducersRequest, DescribeProducersResponse};
 
 use crate::apis::access::{RequestAccess, denied};
-use crate::apis::exchange::{Handled, decode, respond, text, topic_name};
+use crate::apis::exchange::{Handled, decode, text, topic_name};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// The transaction start offset that is reported for a producer without an open transaction.
@@ -21,7 +22,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: DescribeProducersRequest = decode(&header, request.body)?;
     let mut told = HashSet::new();
-    let mut topics = Vec::with_capacity(body.topics.len());
+    let mut topics = Listing::new(&broker, &header, &request.room);
     for topic in body.topics {
         let permitted = access.check(Operation::Read, Resource::topic(&topic.name.0));
         let partitions = topic.partition_indexes.iter().map(|index| {
@@ -37,12 +38,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         });
         let partitions = partitions.collect();
         topics.push(
-            TopicResponse::default()
+            &TopicResponse::default()
                 .with_name(topic.name)
                 .with_partitions(partitions),
-        );
+        )?;
     }
-    respond(&header, &DescribeProducersResponse::default().with_topics(topics))
+    topics.respond(|topics| DescribeProducersResponse::default().with_topics(topics))
 }
 
 fn partition(broker: &BrokerContext, topic: &TopicName, index: i32) -> PartitionResponse {

@@ -83,12 +83,13 @@ async fn without_memory_the_partitions_take_turns_and_none_waits_for_min_bytes()
 async fn unread_responses_stay_within_the_pool_and_leave_room_for_more() {
     let (lone, pool) = filled(40, 20_000).await;
     let mut unread = Vec::new();
-    for _ in 0..200 {
+    for _ in 0..80 {
         let count: usize = batches(lone.send(4, &fetch(1)).await).iter().sum();
         let room = lone.client.response_room.lock().take().unwrap();
         assert!((1..=room.bytes() / 20_000).contains(&count));
         unread.push(room);
     }
+    assert_eq!(pool.used_bytes(), unread.iter().map(|room| room.bytes()).sum::<usize>());
     assert!((4 << 20..7 << 20).contains(&pool.used_bytes()));
     drop(unread);
     assert_eq!(pool.used_bytes(), 0);

@@ -13,11 +13,12 @@ use wire::messages::{DescribeDelegationTokenRequest, DescribeDelegationTokenResp
 use super::tokens::{REQUESTER_SINCE, USER, settings};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let body: DescribeDelegationTokenRequest = decode(&request.header, request.body.clone())?;
-    let mut response = DescribeDelegationTokenResponse::default();
+    let response = DescribeDelegationTokenResponse::default();
     let settings = match settings(&broker, &request.client) {
         Ok(settings) => settings,
         Err(error) => return respond(&request.header, &response.with_error_code(error.code())),
@@ -45,16 +46,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         body.owners.is_none() || users.any(|user| wanted.contains(user.as_str()))
     };
     let image = broker.shared.image.load_full();
+    let mut tokens = Listing::new(&broker, &request.header, &request.room);
     for token in Vec::from_iter(image.delegation_tokens()) {
         if is_wanted(token) && is_visible(token) {
             let hmac = token_hmac(&settings.secret_key, &token.token_id);
-            response
-                .tokens
-                .push(to_response(token, request.header.api_version).with_hmac(hmac.into()));
+            tokens.push(&to_response(token, request.header.api_version).with_hmac(hmac.into()))?;
         }
         consume_budget().await;
     }
-    respond(&request.header, &response)
+    tokens.respond(|tokens| response.clone().with_tokens(tokens))
 }
 
 fn to_response(token: &DelegationToken, version: i16) -> DescribedDelegationToken {

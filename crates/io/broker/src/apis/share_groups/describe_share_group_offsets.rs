@@ -21,8 +21,9 @@ use wire::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsets
 
 use super::share_answers::{check_served, message_of};
 use crate::apis::access::RequestAccess;
-use crate::apis::exchange::{Handled, decode, respond, wire_topic};
-use crate::apis::groups::group_answers::{ask, pick};
+use crate::apis::exchange::{Handled, decode, wire_topic};
+use crate::apis::groups::group_answers::{pick, read};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// The most partitions of one topic that are looked up together.
@@ -34,6 +35,7 @@ const NO_OFFSET: i64 = -1;
 struct Lookup<'a> {
     broker: &'a BrokerContext,
     access: &'a RequestAccess<'a>,
+    room: &'a replicas::ResponseRoom,
     wants_window: bool,
 }
 
@@ -44,18 +46,18 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let lookup = Lookup {
         broker: &broker,
         access: &access,
+        room: &request.room,
         wants_window: body.unknown_tagged_fields.contains_key(&SHARE_WINDOW_TAG),
     };
-    let mut groups = Vec::with_capacity(body.groups.len());
+    let mut groups = Listing::new(&broker, &header, &request.room);
     for asked in body.groups {
         let group = Group::default().with_group_id(asked.group_id.clone());
-        groups.push(match lookup.group(asked).await {
+        groups.push(&match lookup.group(asked).await {
             Ok(topics) => group.with_topics(topics),
             Err(error) => group.with_error_code(error.code()),
-        });
+        })?;
     }
-    let response = DescribeShareGroupOffsetsResponse::default().with_groups(groups);
-    respond(&header, &response)
+    groups.respond(|groups| DescribeShareGroupOffsetsResponse::default().with_groups(groups))
 }
 
 impl Lookup<'_> {
@@ -78,7 +80,10 @@ impl Lookup<'_> {
     /// The group's topics that the client may describe. An id that isn't a share group's has none, as in Kafka.
     async fn topics_with_state(&self, group_id: &str) -> Result<Vec<AskedTopic>, ErrorCode> {
         let request = GroupRequest::ShareGroupDescribe(group_id.to_owned());
-        let group = match ask(self.broker, group_id, request, pick!(ShareGroupDescribe)).await?.0 {
+        let group = match read(self.broker, self.room, group_id, request, pick!(ShareGroupDescribe))
+            .await?
+            .0
+        {
             Ok(group) => group,
             Err(refusal) if refusal.error == ErrorCode::GroupIdNotFound => return Ok(Vec::new()),
             Err(refusal) => return Err(refusal.error),

@@ -6,20 +6,26 @@ use access::{Operation, Resource};
 use coordinator::{DescribedShareGroup, DescribedShareMember, GroupRequest, ShareRefusal};
 use futures::future::join_all;
 use metadata::MetadataImage;
+use replicas::ResponseRoom;
 use wire::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use wire::messages::{GroupId, ShareGroupDescribeRequest, ShareGroupDescribeResponse};
 
 use super::share_answers::check_served;
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
-use crate::apis::groups::group_answers::{HIDDEN_TOPICS, ask, check_group, pick, wire_text};
+use crate::apis::groups::group_answers::{HIDDEN_TOPICS, check_group, pick, read, wire_text};
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: ShareGroupDescribeRequest = decode(&header, request.body)?;
-    let described = join_all(body.group_ids.iter().map(|group| describe(&broker, &access, group))).await;
+    let described = join_all(
+        body.group_ids
+            .iter()
+            .map(|group| describe(&broker, &access, &request.room, group)),
+    )
+    .await;
     let groups = described.into_iter().zip(body.group_ids).map(|(described, group_id)| {
         let group = match described {
             Ok(group) if body.include_authorized_operations => {
@@ -40,12 +46,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn describe(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
+    room: &ResponseRoom,
     group_id: &GroupId,
 ) -> Result<DescribedGroup, ShareRefusal> {
     check_served(broker)?;
     check_group(access, Operation::Describe, group_id)?;
     let request = GroupRequest::ShareGroupDescribe(group_id.0.to_string());
-    let group = ask(broker, &group_id.0, request, pick!(ShareGroupDescribe)).await?.0?;
+    let group = read(broker, room, &group_id.0, request, pick!(ShareGroupDescribe))
+        .await?
+        .0?;
     let group = to_response(&group, &broker.shared.image.load());
     for topic in group
         .members

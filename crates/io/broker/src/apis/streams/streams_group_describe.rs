@@ -6,13 +6,14 @@ use access::{Operation, Resource};
 use coordinator::streams::{ASSIGNOR_NAME, InternalTopic, Role, TaskOffsets, Tasks, Topology, by_subtopology};
 use coordinator::{DescribedStreamsGroup, DescribedStreamsMember, GroupRequest, StreamsGroupDescribeRequest};
 use futures::future::join_all;
+use replicas::ResponseRoom;
 use types::ErrorCode;
 use wire::messages::{self, GroupId, streams_group_describe_response as shown};
 
 use super::served::check_served;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
-use crate::apis::groups::group_answers::{ask, check_group, pick, wire_text};
+use crate::apis::groups::group_answers::{check_group, pick, read, wire_text};
 use crate::context::{ApiRequest, BrokerContext};
 
 /// The message for a client that may describe a group, but not all topics of its topology.
@@ -24,7 +25,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: messages::StreamsGroupDescribeRequest = decode(&header, request.body)?;
-    let described = body.group_ids.iter().map(|group| describe(&broker, &access, group));
+    let described = body
+        .group_ids
+        .iter()
+        .map(|group| describe(&broker, &access, &request.room, group));
     let groups = join_all(described).await.into_iter().zip(&body.group_ids);
     let groups = groups.map(|(answer, group_id)| match answer {
         Ok(group) => {
@@ -49,6 +53,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn describe(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
+    room: &ResponseRoom,
     group_id: &GroupId,
 ) -> Result<DescribedStreamsGroup, (ErrorCode, Option<String>)> {
     let permitted = check_served(broker).and_then(|()| check_group(access, Operation::Describe, group_id));
@@ -56,7 +61,7 @@ async fn describe(
     let request = GroupRequest::StreamsGroupDescribe(StreamsGroupDescribeRequest {
         group_id: group_id.0.to_string(),
     });
-    let answer = ask(broker, &group_id.0, request, pick!(StreamsGroupDescribe)).await;
+    let answer = read(broker, room, &group_id.0, request, pick!(StreamsGroupDescribe)).await;
     let group = answer.map_err(|error| (error, None))?.0?;
     for topic in group.topology.iter().flat_map(Topology::topics) {
         let permitted = access.check(Operation::Describe, Resource::topic(topic.as_str()));

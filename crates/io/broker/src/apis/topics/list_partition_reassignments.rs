@@ -9,29 +9,29 @@ use wire::messages::{BrokerId, ListPartitionReassignmentsRequest, ListPartitionR
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, wire_topic};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, NodeContext};
 
 pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let body: ListPartitionReassignmentsRequest = decode(&header, request.body)?;
     let image = node.shared.image.load();
-    let topics: Vec<OngoingTopicReassignment> = match &body.topics {
+    let mut topics = Listing::new(&node, &header, &request.room);
+    match &body.topics {
         None => image
             .topics()
             .filter_map(|topic| to_response(topic, |_| true))
-            .collect(),
-        Some(topics) => topics
+            .try_for_each(|topic| topics.push(&topic))?,
+        Some(asked) => asked
             .iter()
             .filter_map(|asked| {
                 let topic = image.topic(asked.name.0.as_str())?;
                 to_response(topic, |partition| asked.partition_indexes.contains(&partition.0))
             })
-            .collect(),
-    };
-    let response = ListPartitionReassignmentsResponse::default()
-        .with_error_message(None)
-        .with_topics(topics);
-    respond(&header, &response)
+            .try_for_each(|topic| topics.push(&topic))?,
+    }
+    let response = ListPartitionReassignmentsResponse::default().with_error_message(None);
+    topics.respond(|topics| response.clone().with_topics(topics))
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {

@@ -11,20 +11,21 @@ use ::metadata::proto::{Message as _, MutationClient, Origin};
 use ::metadata::{MetadataImage, PartitionRegistration, TopicImage};
 use access::{Operation, Resource};
 use bytes::Bytes;
-use replicas::{Asker, Peers};
+use replicas::{Asker, Peers, ResponseRoom};
 use tokio::time::Instant;
 use types::{BrokerId, ErrorCode, PartitionIndex, TopicId, TopicIdPartition, TopicName};
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
 use wire::messages::{MetadataRequest, MetadataResponse};
-use wire::{ANCESTRY_TAG, EncodeError, encode_metadata_response, encode_metadata_topic};
+use wire::{ANCESTRY_TAG, encode_metadata_response, encode_metadata_topic};
 
 use super::auto_create::create_topics;
-use super::metadata_cache::{BrokerStates, Format, MetadataCache};
+use super::metadata_cache::{BrokerStates, Format};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::controller_call::account_of;
-use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, topic_id, topic_name, wire_topic};
+use crate::apis::exchange::{ApiFault, Handled, decode, text, topic_id, topic_name, wire_topic};
 use crate::apis::is_internal;
+use crate::apis::listing::{Listing, may_keep};
 use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, clients can request their authorized operations (KIP-430).
@@ -99,7 +100,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         response
     };
     let Some(wanted) = &wanted else {
-        let topics = view.all_topics(&broker.apis.metadata).await?;
+        let topics = view.all_topics(&broker, &request.room).await?;
         return Ok(Some(encode_metadata_response(
             version,
             header.correlation_id,
@@ -107,8 +108,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             &topics,
         )?));
     };
-    let topics = wanted.iter().map(|asked| view.to_response(asked, &refused));
-    respond(&header, &response.with_topics(topics.collect()))
+    let mut topics = Listing::new(&broker, &header, &request.room);
+    for asked in wanted {
+        topics.push(&view.to_response(asked, &refused))?;
+    }
+    topics.respond(|topics| response.clone().with_topics(topics))
 }
 
 fn without_doubles(mut topics: Vec<MetadataRequestTopic>) -> Vec<MetadataRequestTopic> {
@@ -235,7 +239,7 @@ impl View<'_> {
     }
 
     /// The encoded topics that the client may see.
-    async fn all_topics(&self, cache: &MetadataCache) -> Result<Vec<Bytes>, EncodeError> {
+    async fn all_topics(&self, broker: &BrokerContext, room: &ResponseRoom) -> Result<Vec<Bytes>, ApiFault> {
         let format = Format {
             listener: self.listener.to_owned(),
             version: self.version,
@@ -246,9 +250,15 @@ impl View<'_> {
             lost: self.lost.clone(),
             departed: self.departed.clone(),
         };
-        let cached = cache.topics(format, brokers);
+        let kept_bytes_max = broker.shared.budgets.responses.size_bytes() / 8;
+        let cached = broker.apis.metadata.topics(format, brokers, kept_bytes_max);
         let topics: Vec<_> = self.image.topics().collect();
         let (mut visible, mut steps) = (Vec::new(), 0);
+        // A cached topic counts in full, because the response may outlast it in the cache.
+        let mut keep = |bytes: Bytes| {
+            let is_kept = may_keep(broker, room, bytes.len() + size_of::<Bytes>());
+            is_kept.map(|is_kept| visible.extend(is_kept.then_some(bytes)))
+        };
         for topic in topics {
             steps += 1;
             if steps > STEPS_A_TURN {
@@ -263,18 +273,18 @@ impl View<'_> {
             }
             // Other clients share the cache, and don't get the tag.
             if self.ancestry(topic).is_some() {
-                visible.push(encode_metadata_topic(self.version, &self.topic(topic))?);
+                keep(encode_metadata_topic(self.version, &self.topic(topic))?)?;
                 steps += topic.partitions.len();
                 continue;
             }
             if let Some(bytes) = cached.get(topic, self.operations(topic.name.as_str())) {
-                visible.push(bytes);
+                keep(bytes)?;
                 continue;
             }
             let answer = self.topic(topic);
             let bytes = encode_metadata_topic(self.version, &answer)?;
             cached.insert(topic, answer.topic_authorized_operations, bytes.clone());
-            visible.push(bytes);
+            keep(bytes)?;
             steps += topic.partitions.len();
         }
         Ok(visible)

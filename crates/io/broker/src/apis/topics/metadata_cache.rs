@@ -42,14 +42,22 @@ struct Formats {
 }
 
 impl MetadataCache {
-    /// The topics that are encoded for this format and these brokers. A change of a broker empties the cache.
-    pub(super) fn topics(&self, format: Format, brokers: BrokerStates) -> Arc<EncodedTopics> {
+    /// The topics that are encoded for this format and these brokers. A change of a broker empties the cache. A new
+    /// format leaves the others `kept_bytes_max`.
+    pub(super) fn topics(&self, format: Format, brokers: BrokerStates, kept_bytes_max: usize) -> Arc<EncodedTopics> {
         let mut formats = self.0.lock();
         if formats.brokers != brokers {
             formats.recent.clear();
         }
         formats.brokers = brokers;
         let at = formats.recent.iter().position(|(known, _)| *known == format);
+        if at.is_none() {
+            let mut kept_bytes = 0;
+            formats.recent.retain(|(_, topics)| {
+                kept_bytes += topics.0.lock().values().map(|it| it.bytes.len()).sum::<usize>();
+                kept_bytes <= kept_bytes_max
+            });
+        }
         let topics = at
             .and_then(|at| formats.recent.remove(at))
             .map(|(_, topics)| topics)

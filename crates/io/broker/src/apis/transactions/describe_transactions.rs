@@ -10,14 +10,15 @@ use wire::messages::describe_transactions_response::{TopicData, TransactionState
 use wire::messages::{DescribeTransactionsRequest, DescribeTransactionsResponse};
 
 use crate::apis::access::RequestAccess;
-use crate::apis::exchange::{Handled, decode, respond, wire_topic};
+use crate::apis::exchange::{Handled, decode, wire_topic};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: DescribeTransactionsRequest = decode(&header, request.body)?;
-    let mut response = DescribeTransactionsResponse::default();
+    let mut states = Listing::new(&broker, &header, &request.room);
     // A repeated transactional id is answered only once, because each answer may list many partitions.
     let mut seen = BTreeSet::new();
     for id in body.transactional_ids {
@@ -26,9 +27,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         }
         let described = describe(&broker, access, &id).await;
         let state = described.unwrap_or_else(|error| TransactionState::default().with_error_code(error.code()));
-        response.transaction_states.push(state.with_transactional_id(id));
+        states.push(&state.with_transactional_id(id))?;
     }
-    respond(&header, &response)
+    states.respond(|states| DescribeTransactionsResponse::default().with_transaction_states(states))
 }
 
 async fn describe(broker: &BrokerContext, access: RequestAccess<'_>, id: &str) -> Result<TransactionState, ErrorCode> {

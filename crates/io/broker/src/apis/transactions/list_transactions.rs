@@ -16,7 +16,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: ListTransactionsRequest = decode(&header, request.body)?;
-    let listings = match list(&broker, &body).await {
+    let listings = match list(&broker, &body, &request.room).await {
         Ok(listings) => listings,
         Err(error) => {
             let response = ListTransactionsResponse::default().with_error_code(error.code());
@@ -47,7 +47,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response)
 }
 
-async fn list(broker: &BrokerContext, body: &ListTransactionsRequest) -> Result<Vec<TransactionListing>, ErrorCode> {
+async fn list(
+    broker: &BrokerContext,
+    body: &ListTransactionsRequest,
+    room: &replicas::ResponseRoom,
+) -> Result<Vec<TransactionListing>, ErrorCode> {
     let pattern = match body.transactional_id_pattern.clone() {
         Some(pattern) if !pattern.is_empty() => {
             // The pattern is compiled on the blocking pool. Large character classes compile slowly, and would delay
@@ -64,7 +68,7 @@ async fn list(broker: &BrokerContext, body: &ListTransactionsRequest) -> Result<
         pattern,
     };
     let mut listings = Vec::new();
-    for answer in broker.transaction_calls.coordinator.list(filters).await {
+    for answer in broker.transaction_calls.coordinator.list(filters, room).await {
         match answer {
             Ok(TransactionResponse::Listed(of_shard)) => listings.extend(of_shard),
             // NOT_COORDINATOR isn't reported. It means that a `__transaction_state` partition has moved, and the new

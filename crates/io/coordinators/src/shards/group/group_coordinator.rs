@@ -85,6 +85,10 @@ impl CoordinatorKind for GroupKind {
         }
     }
 
+    fn listed_bytes(response: &GroupResponse) -> usize {
+        crate::shards::listed_replies::of_groups(response)
+    }
+
     fn is_scrape(request: &GroupRequest) -> bool {
         matches!(request, GroupRequest::GroupProgress(()))
     }
@@ -143,6 +147,20 @@ impl GroupCoordinator {
         self.ask_partition(self.partition_of(group_id)?, request).await
     }
 
+    /// Like [`Self::ask`], for a listing. The answer counts towards `room`.
+    ///
+    /// # Errors
+    /// As [`Self::ask`].
+    pub async fn read(
+        &self,
+        group_id: &str,
+        request: GroupRequest,
+        room: &replicas::ResponseRoom,
+    ) -> Result<GroupResponse, ErrorCode> {
+        self.ask_to_write(self.partition_of(group_id)?, request, Write::Listing(room.clone()))
+            .await
+    }
+
     /// Commits offsets. `turn` is dropped as soon as no later request can overtake this one.
     ///
     /// # Errors
@@ -190,14 +208,23 @@ impl GroupCoordinator {
         partition: PartitionIndex,
         request: GroupRequest,
     ) -> Result<GroupResponse, ErrorCode> {
+        self.ask_to_write(partition, request, Write::Records).await
+    }
+
+    async fn ask_to_write(
+        &self,
+        partition: PartitionIndex,
+        request: GroupRequest,
+        write: Write,
+    ) -> Result<GroupResponse, ErrorCode> {
         if matches!(
             request,
             GroupRequest::OffsetFetch(_) | GroupRequest::StreamsGroupHeartbeat(_)
         ) {
             // Boxed, so that other requests keep a small future.
-            return Box::pin(self.runtime.ask_behind_barrier(partition, request)).await;
+            return Box::pin(self.runtime.ask_behind_barrier(partition, request, write)).await;
         }
-        self.runtime.ask(partition, request).await
+        self.runtime.ask_to_write(partition, request, write).await
     }
 
     /// Sends a request to the shard of one partition, if that is still in this leader epoch.
@@ -210,7 +237,9 @@ impl GroupCoordinator {
         epoch: LeaderEpoch,
         request: GroupRequest,
     ) -> Result<GroupResponse, ErrorCode> {
-        self.runtime.ask_in_epoch(partition, epoch, request).await
+        self.runtime
+            .ask_in_epoch(partition, epoch, request, Write::Records)
+            .await
     }
 
     /// Creates the verification guard (KIP-890) for a transactional offset commit. Returns `None` if the transaction is
@@ -299,8 +328,14 @@ impl GroupCoordinator {
     }
 
     /// Lists the groups of every `__consumer_offsets` partition that this broker leads.
-    pub async fn list_groups(&self, request: &ListGroupsRequest) -> Vec<Result<GroupResponse, ErrorCode>> {
-        self.runtime.ask_all(GroupRequest::ListGroups(request.clone())).await
+    pub async fn list_groups(
+        &self,
+        request: &ListGroupsRequest,
+        room: &replicas::ResponseRoom,
+    ) -> Vec<Result<GroupResponse, ErrorCode>> {
+        self.runtime
+            .write_to_all(GroupRequest::ListGroups(request.clone()), Write::Listing(room.clone()))
+            .await
     }
 }
 
