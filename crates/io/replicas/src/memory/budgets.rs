@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use config::{MemoryConfig, MemoryShare};
+use records::Decoders;
 
+use super::decoder_pool::DecoderPool;
 use super::{MemoryLimit, MemoryPool};
 
 /// The memory limit, and the pools that follow from it. Clones share the pools.
@@ -11,12 +13,14 @@ use super::{MemoryLimit, MemoryPool};
 pub struct MemoryBudgets {
     /// The limit and the sizes of its shares.
     pub limit: MemoryLimit,
-    /// For the records of Fetch and ShareFetch responses.
+    /// For the responses of all APIs.
     pub responses: Arc<MemoryPool>,
     /// For Produce requests.
     pub produce_requests: Arc<MemoryPool>,
     /// For all other requests, so that they never wait behind records.
     pub other_requests: Arc<MemoryPool>,
+    /// For every decompression of a batch.
+    pub decoders: Decoders,
 }
 
 impl MemoryBudgets {
@@ -24,12 +28,18 @@ impl MemoryBudgets {
     #[must_use]
     pub fn new(limit: MemoryConfig) -> Self {
         let limit = MemoryLimit::new(limit);
-        let pool = |share| MemoryPool::of(limit.permits(move |shares| shares.bytes_for(share)));
+        let pool = |share| {
+            let pool = MemoryPool::new(0);
+            let followed = Arc::clone(&pool);
+            limit.follow(move |shares| followed.resize(shares.bytes_for(share)));
+            pool
+        };
         Self {
             limit: limit.clone(),
             responses: pool(MemoryShare::Responses),
             produce_requests: pool(MemoryShare::ProduceRequests),
             other_requests: pool(MemoryShare::OtherRequests),
+            decoders: Decoders::new(Arc::new(DecoderPool::new(limit))),
         }
     }
 }

@@ -20,7 +20,7 @@ const QUIET_BUFFER_BYTES: Range<u64> = (32 << 10)..(128 << 10);
 /// What a share of the memory is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemoryShare {
-    /// The records in responses, until they are written.
+    /// Responses, until they are written.
     Responses,
     /// Produce requests, until their batches are appended.
     ProduceRequests,
@@ -34,7 +34,7 @@ pub enum MemoryShare {
     Tails,
     /// The partitions of all fetch sessions.
     FetchSessions,
-    /// The decoders that check compressed batches.
+    /// The decompression of batches.
     Decoders,
     /// The key maps of compaction.
     Cleaner,
@@ -92,7 +92,8 @@ impl MemoryConfig {
             MemoryShare::ReceiveBuffers => part(16, 2048),
             MemoryShare::SendBuffers => part(32, 1024),
             MemoryShare::Tails => part(32, 64),
-            MemoryShare::Decoders | MemoryShare::Replication => part(32, 1024),
+            MemoryShare::Decoders => part(16, 1024),
+            MemoryShare::Replication => part(32, 1024),
             MemoryShare::Cleaner => part(32, 128),
             MemoryShare::Queues => part(64, 64),
             MemoryShare::Downloads => part(16, 128),
