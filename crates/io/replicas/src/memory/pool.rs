@@ -31,6 +31,11 @@ const SMALL_BYTES: usize = 32 << 10;
 /// The listings' half of a pool is counted in this many parts.
 const LISTING_PARTS: usize = 1 << 20;
 
+/// A listing keeps its place in the queue for this long, in which stalled readers lose their memory. After that it goes to
+/// the end again and again. So a new client doesn't wait behind hundreds that may never read.
+const FIRST_PATIENCE: Duration = Duration::from_secs(6);
+const LATER_PATIENCE: Duration = Duration::from_millis(500);
+
 /// A number of bytes that clients share.
 #[derive(Debug)]
 pub struct MemoryPool {
@@ -234,7 +239,13 @@ impl Reservation {
         self.shrink(0);
         let (pool, parts) = (Arc::clone(&self.pool), count(self.listing_parts(bytes)));
         let waiting = Waiting::new(&pool);
-        self.listing = Arc::clone(&pool.listings).acquire_many_owned(parts).await.ok();
+        let mut patience = FIRST_PATIENCE;
+        self.listing = loop {
+            match tokio::time::timeout(patience, Arc::clone(&pool.listings).acquire_many_owned(parts)).await {
+                Ok(acquired) => break acquired.ok(),
+                Err(_) => patience = LATER_PATIENCE,
+            }
+        };
         drop(waiting);
         self.grow(bytes).await;
     }
