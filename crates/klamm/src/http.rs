@@ -1,7 +1,7 @@
 //! The HTTP endpoints `/metrics`, `/healthz`, `/readyz` and `/safe-to-stop`. They respond from the start of the
 //! process, so `/readyz` can report why a node isn't ready yet.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -56,13 +56,16 @@ pub(crate) struct NodeHealth {
     metrics: Arc<Mutex<NodeMetrics>>,
     /// The memory of all the node's HTTP ports.
     pub(crate) memory: HttpMemory,
+    /// Its size, which follows the broker's shares.
+    memory_bytes: Arc<AtomicUsize>,
 }
 
 impl NodeHealth {
     pub(crate) fn new(config: Arc<ServerConfig>, security: Arc<NodeSecurity>) -> Arc<Self> {
-        let node = Arc::clone(&config);
+        let size = Arc::new(AtomicUsize::new(config.memory.bytes_for(MemoryShare::Http)));
         Arc::new(Self {
-            memory: HttpMemory::of_node(move || node.memory.bytes_for(MemoryShare::Http)),
+            memory_bytes: Arc::clone(&size),
+            memory: HttpMemory::of_node(move || size.load(Ordering::Relaxed)),
             config,
             broker: OnceLock::new(),
             controller: OnceLock::new(),
@@ -75,6 +78,8 @@ impl NodeHealth {
 
     /// Sets the broker, once it has opened its logs.
     pub(crate) fn set_broker(&self, broker: Arc<BrokerContext>) {
+        let (limit, size) = (&broker.shared.budgets.limit, Arc::clone(&self.memory_bytes));
+        limit.follow(move |shares| size.store(shares.bytes_for(MemoryShare::Http), Ordering::Relaxed));
         let _ = self.broker.set(broker);
     }
 

@@ -127,11 +127,11 @@ impl Ports for Sockets {
         let registry = std::mem::take(&mut *self.registry.lock());
         let for_registry = registry.first().map_or(0, |_| self.shares.registry());
         let budget = SocketBudget::new(self.shares.clients - for_registry, self.shares.nodes);
-        let (memory, places) = (broker.shared.budgets.limit.clone(), Arc::clone(&budget));
-        places.set_memory_limit(memory.whole().connections_max());
+        let (limit, places) = (broker.shared.budgets.limit.clone(), Arc::clone(&budget));
+        places.set_memory_limit(limit.whole().connections_max());
         self.memory.forward(&self.runtime, move |now| {
-            memory.on_measured(now.limit_bytes, now.page_cache_bytes);
-            places.set_memory_limit(memory.whole().connections_max());
+            limit.on_measured(now.limit_bytes, now.page_cache_bytes);
+            places.set_memory_limit(limit.whole().connections_max());
         });
         let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal, &budget);
         if !self.config.roles.controller {

@@ -113,7 +113,8 @@ impl Registry {
         // A registry with ids of its own can't take the source's, so waiting would gain nothing.
         let awaits = snapshot.state.highest_id() == 0 && awaits_schemas(&image) && !parts(&request).is_import();
         let read_only = read_only.or(awaits.then_some(ReadOnly::AwaitsMirror));
-        let memory_bytes = usize::try_from(self.config.memory.limit_bytes() / 8).unwrap_or(usize::MAX);
+        let shares = self.replicas.shared().budgets.limit.shares();
+        let memory_bytes = usize::try_from(shares.limit_bytes() / 8).unwrap_or(usize::MAX);
         let work = move || {
             decide(
                 &snapshot,

@@ -184,9 +184,7 @@ impl BrokerShared {
             damage: DamageReports::default(),
             events: EventReports::default(),
         });
-        if config.bucket.is_some() {
-            shared.budgets.limit.make_room_for_bucket();
-        }
+        shared.budgets.limit.make_room_for(config);
         let (tails, client_memory) = (shared.tails.clone(), Arc::clone(shared.client_memory()));
         shared.budgets.limit.follow(move |shares| {
             tails.resize(shares.bytes_for(MemoryShare::Tails));

@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
-use config::{MemoryConfig, MemoryShare};
+use config::MemoryShare;
 use parking_lot::{Condvar, Mutex};
 use records::DecoderMemory;
+
+use super::MemoryLimit;
 
 /// A stored batch may need this multiple of the share. It is then the only one that is being decompressed.
 const STORED_RATIO: usize = 4;
 
 #[derive(Debug)]
 pub(super) struct DecoderPool {
-    limit: MemoryConfig,
+    limit: MemoryLimit,
     /// Held by the first thread that waits, so that small reservations can't starve a large one.
     turn: Mutex<()>,
     used_bytes: Mutex<usize>,
@@ -19,7 +21,7 @@ pub(super) struct DecoderPool {
 }
 
 impl DecoderPool {
-    pub(super) fn new(limit: MemoryConfig) -> Self {
+    pub(super) fn new(limit: MemoryLimit) -> Self {
         Self {
             limit,
             turn: Mutex::default(),
@@ -67,10 +69,10 @@ mod tests {
 
     #[test]
     fn threads_stay_within_the_share_and_a_larger_batch_is_alone() {
-        let pool = Arc::new(DecoderPool::new(MemoryConfig {
+        let pool = Arc::new(DecoderPool::new(MemoryLimit::new(config::MemoryConfig {
             configured_bytes: Some(64 << 20),
             detected_bytes: None,
-        }));
+        })));
         std::thread::scope(|scope| {
             for bytes in [1 << 20, 2 << 20, 3 << 20, 9 << 20] {
                 let pool = &pool;

@@ -6,7 +6,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use config::{MemoryConfig, MemoryShare};
+use config::{MemoryConfig, MemoryShare, ServerConfig};
 use parking_lot::Mutex;
 use rpc::Permits;
 
@@ -26,16 +26,15 @@ struct State {
     page_cache_bytes: u64,
     replicas: usize,
     connections: usize,
-    has_bucket: bool,
+    /// The eighths of the memory that go to the shares of optional features.
+    optional_eighths: u64,
     followers: Vec<Follower>,
 }
 
 impl State {
     fn shares(&self) -> MemoryConfig {
         let mut shares = self.whole.without(self.replicas, self.connections);
-        if self.has_bucket {
-            shares.configured_bytes = Some(shares.limit_bytes() / 8 * 7);
-        }
+        shares.configured_bytes = Some(shares.limit_bytes() / 8 * (8 - self.optional_eighths));
         shares
     }
 }
@@ -47,7 +46,7 @@ impl MemoryLimit {
             page_cache_bytes: u64::MAX,
             replicas: 0,
             connections: 0,
-            has_bucket: false,
+            optional_eighths: 0,
             followers: Vec::new(),
         })))
     }
@@ -106,9 +105,10 @@ impl MemoryLimit {
         self.change(|state| (state.replicas, state.connections) = (replicas, connections));
     }
 
-    /// Makes all shares an eighth smaller, because those of downloads and uploads are in use.
-    pub(crate) fn make_room_for_bucket(&self) {
-        self.change(|state| state.has_bucket = true);
+    /// Makes all shares an eighth smaller for each of the bucket and the registry, whose own shares take that much.
+    pub(crate) fn make_room_for(&self, config: &ServerConfig) {
+        let eighths = u64::from(config.bucket.is_some()) + u64::from(!config.security.registry.is_empty());
+        self.change(|state| state.optional_eighths = eighths);
     }
 
     fn change(&self, change: impl FnOnce(&mut State)) {
