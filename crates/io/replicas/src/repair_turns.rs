@@ -6,7 +6,7 @@
 //!
 //! - TURN-1: the running turns have a *window* of bytes. It grows while a turn takes little longer than one that ran alone, and
 //!   shrinks otherwise. So the disk stays busy, and its queue short. A disk that is only slow to respond gets a large window.
-//! - TURN-2: after a client has waited long for its sync, the running turns end, and repairs rest for a third of the time that they ran.
+//! - TURN-2: after a client has waited long for its sync, the running turns end, and repairs rest for a third of the time since that wait began.
 //!   A short queue isn't enough for a producer with a few small requests in flight. It catches up during the rest.
 //! - TURN-3: repairs finish. At least one turn runs between two rests, and a turn that hangs stops counting.
 //! - TURN-4: a partition below its min ISR goes first, and has a window that no load of clients shrinks.
@@ -86,7 +86,7 @@ struct Schedule {
     has_overlapped: bool,
     /// How long a turn takes that waits for no other.
     alone: Duration,
-    /// Since when turns have run without a break.
+    /// Since when turns have run without a break, or since when a client has waited for them.
     busy_since: Option<Instant>,
     last_end: Option<Instant>,
     /// When a turn was last held back.
@@ -204,9 +204,12 @@ impl RepairTurns {
     /// Notes how long a client has waited for a sync (TURN-2).
     pub(crate) fn on_client_served(&self, waited: Duration) {
         if waited >= CLIENT_WAIT {
-            let mut schedule = self.schedule.lock();
-            schedule.last_client_wait = Some(Instant::now());
-            schedule.owes_rest = !schedule.running.is_empty();
+            let (mut schedule, now) = (self.schedule.lock(), Instant::now());
+            schedule.last_client_wait = Some(now);
+            if !schedule.owes_rest && !schedule.running.is_empty() {
+                schedule.owes_rest = true;
+                schedule.busy_since = schedule.busy_since.max(now.checked_sub(waited));
+            }
         }
     }
 
