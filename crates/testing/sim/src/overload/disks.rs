@@ -13,6 +13,11 @@ use crate::world::World;
 
 const SMALL_STEP_BYTES: u64 = 256 << 10;
 
+/// Lets the tasks run that are ready now. `yield_now` would also wait for those that they wake.
+async fn after_woken_tasks() {
+    let _ = tokio::spawn(async {}).await;
+}
+
 impl World {
     /// Limits the speed of a host's disk until `until_ms`. With a speed of 0, the disk's next call lasts until then.
     pub(super) fn slow_disk(&self, node: NodeId, bytes_per_ms: u64, until_ms: u64) -> Option<()> {
@@ -26,6 +31,7 @@ impl World {
             clock.sleep_until(until_ms).await;
             sync_time.send_replace(Duration::ZERO);
         });
+        let is_synced = self.scenario.synced;
         let (disk, answers, clock) = (host.disk.clone(), host.gate.clone(), running.scope.clock().clone());
         running.scope.handle().spawn(async move {
             while clock.now_ms() < until_ms {
@@ -42,8 +48,14 @@ impl World {
                     }
                 }
                 answers.send_replace(true);
+                if is_synced {
+                    // Otherwise syncs that wait for each other would all end at once, before any time is spent.
+                    after_woken_tasks().await;
+                    answers.send_replace(false);
+                }
                 sleep(Duration::from_millis(SLICE_MS)).await;
             }
+            answers.send_replace(true);
         });
         Some(())
     }

@@ -25,13 +25,13 @@ const REFILLED: NodeId = 6;
 const HISTORY: &str = "history";
 const LIVE: &str = "live";
 /// Half of them have enough for the catch-up lane.
-const PARTITIONS: i32 = 20;
+const PARTITIONS: i32 = 30;
 const BATCH_BYTES: usize = 600_000;
-const DISK_BYTES_PER_MS: u64 = 1_500;
+const DISK_BYTES_PER_MS: u64 = 3_000;
 /// Together the producers use 40 % of the disk, if their writes are acknowledged in time.
-const PRODUCERS: u64 = 4;
+const PRODUCERS: u64 = 16;
 const LIVE_BYTES: usize = 150_000;
-const LIVE_INTERVAL_MS: u64 = 1_000;
+const LIVE_INTERVAL_MS: u64 = 2_000;
 const WAIT_MS_MAX: u64 = 2_000;
 
 #[test]
