@@ -32,7 +32,7 @@ use super::produce_checks::{BatchCheck, Budget, Checked, Progress, REQUEST_DECOM
 use super::produce_delay::{RequestLogs, wait_for_disks};
 use super::produce_failure::Failure;
 use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, producer_of, protocol_of};
-use super::produce_outcome::{ProducedPartition, Taken, Target};
+use super::produce_outcome::{ProducedPartition, Taken, Target, counted};
 use super::schemas::SchemaGate;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, topic_id};
@@ -488,19 +488,6 @@ impl BatchAppender<'_> {
             ..batch
         }
     }
-}
-
-/// Counts a batch in its topic's metrics, once it is appended or refused. A refusal for its sequence gets the leader epoch.
-fn counted(partition: &Partition, mut taken: Result<Taken, Failure>) -> Result<Taken, Failure> {
-    match &mut taken {
-        Ok(Taken::Appended(_)) => partition.traffic().on_produce(ErrorCode::None),
-        Ok(Taken::Unchecked(_) | Taken::Held(_) | Taken::Waiting(_)) => {}
-        Err(failure) => {
-            partition.traffic().on_produce(failure.error);
-            failure.note_gap(partition);
-        }
-    }
-    taken
 }
 
 #[cfg(test)]

@@ -177,3 +177,16 @@ impl ProducedPartition {
         answer
     }
 }
+
+/// Counts a batch in its topic's metrics, once it is appended or refused. A refusal for its sequence gets the leader epoch.
+pub(super) fn counted(partition: &Partition, mut taken: Result<Taken, Failure>) -> Result<Taken, Failure> {
+    match &mut taken {
+        Ok(Taken::Appended(_)) => partition.traffic().on_produce(ErrorCode::None),
+        Ok(Taken::Unchecked(_) | Taken::Held(_) | Taken::Waiting(_)) => {}
+        Err(failure) => {
+            partition.traffic().on_produce(failure.error);
+            failure.note_gap(partition);
+        }
+    }
+    taken
+}
