@@ -17,7 +17,7 @@
 //!   broker epoch must match the one in the replica's follow request (KIP-841, KIP-903).
 //! - ISR-5: a member with a full log directory leaves the ISR as soon as it lacks a record. Otherwise the member would
 //!   hold the high watermark back (`leader_full_members.rs`).
-//! - ISR-7: a broker that can't keep up joins no further ISR (`leader_slow.rs`).
+//! - A broker that can't keep up joins no further ISR (ISR-7, in `leader_slow.rs`).
 
 use std::collections::BTreeMap;
 
