@@ -76,7 +76,9 @@ impl MetadataImage {
     pub(super) fn apply_rescued_topic(&mut self, record: &RescuedTopic) -> Result<(), ReplayError> {
         let id = TopicId(uuid_from(&record.topic_id)?);
         self.history.rescued.insert(id, topic_ids(&record.strangers)?);
-        self.end_replacement(id);
+        if let Some(topic) = self.topics.get(&id) {
+            self.history.replaced.remove(topic.name.as_str());
+        }
         Ok(())
     }
 
@@ -95,13 +97,6 @@ impl MetadataImage {
         uuid_from(&record.topic_id)?;
         self.history.replaced.insert(record.name.clone(), record.clone());
         Ok(())
-    }
-
-    /// Forgets the replaced topic whose name the topic `id` has.
-    pub(super) fn end_replacement(&mut self, id: TopicId) {
-        if let Some(topic) = self.topics.get(&id) {
-            self.history.replaced.remove(topic.name.as_str());
-        }
     }
 }
 

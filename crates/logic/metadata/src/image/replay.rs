@@ -270,7 +270,6 @@ impl MetadataImage {
     }
 
     pub(super) fn remove_topic(&mut self, topic_id: TopicId) -> Result<(), ReplayError> {
-        self.end_replacement(topic_id);
         let topic = self
             .topics
             .remove(&topic_id)

@@ -306,7 +306,9 @@ impl RescueOptions {
                 .collect(),
         );
         let awaits_coordinators = found.logs.iter().any(|log| log.topic == TRANSACTIONS_TOPIC)
-            && (!found.topics.contains_key(TRANSACTIONS_TOPIC) || (self.topic.is_none() && self.replace));
+            && (!found.topics.contains_key(TRANSACTIONS_TOPIC)
+                || found.interrupted.contains(TRANSACTIONS_TOPIC)
+                || (self.topic.is_none() && self.replace));
         let mut transactions = steps.transactions.clone();
         if rescue.namesake.is_some() && !steps.taken.iter().any(|taken| taken.was_served()) {
             // The topic may get logs of both ids, and then the namesake's outcomes come first.

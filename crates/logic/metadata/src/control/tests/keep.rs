@@ -142,6 +142,13 @@ fn an_interrupted_rescue_keeps_the_settings_of_the_topic_that_it_replaces() {
         let kept = cluster.image.replaced_topic("t").unwrap();
         assert_eq!(kept.topic_id, uuid_bytes(replaced.topic_id.0));
     }
+    // A client creates the topic meanwhile. The operator deletes it once, and replaces it the next time.
+    cluster.topic("t", &[1]);
+    delete(&mut cluster);
+    cluster.topic("t", &[1]);
+    cluster.request(Request::SetTopicAside(proto::SetTopicAsideRequest {
+        name: name.clone(),
+    }));
     cluster.request(Request::RescueTopic(proto::RescueTopicRequest {
         name,
         topic_id: uuid_bytes(Uuid::from_u128(77)),

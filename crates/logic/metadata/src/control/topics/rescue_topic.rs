@@ -70,10 +70,17 @@ pub fn begin_replacement(
             value: entry.value.clone(),
             ..Config::default()
         };
+        // The topic may have been created after an interruption, with fewer settings.
+        let earlier = image
+            .replaced_topic(&request.name)
+            .into_iter()
+            .flat_map(|it| &it.configs);
+        let own = &decision.response.configs;
+        let earlier = earlier.filter(|kept| own.iter().all(|entry| entry.key != kept.key));
         let replaced = ReplacedTopic {
             name: request.name.clone(),
             topic_id: uuid_bytes(topic.id.0),
-            configs: decision.response.configs.iter().map(config).collect(),
+            configs: earlier.cloned().chain(own.iter().map(config)).collect(),
         };
         decision.records.push(replaced.into());
     }
