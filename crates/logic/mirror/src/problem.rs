@@ -56,7 +56,10 @@ pub enum Problem {
 
 impl From<BatchError> for Problem {
     fn from(error: BatchError) -> Self {
-        Self::Invalid(error.to_string())
+        match error {
+            BatchError::NeedsMemory { .. } => Self::Local(error.to_string()),
+            _ => Self::Invalid(error.to_string()),
+        }
     }
 }
 

@@ -64,6 +64,10 @@ enum Source {
     Missing(&'static str),
     /// A transaction marker, which needs no letter.
     Marker,
+    /// A record that a broker with more memory could read. It gets no letter until then.
+    NeedsMemory {
+        bytes: usize,
+    },
 }
 
 impl LetterForm {
@@ -83,6 +87,10 @@ impl LetterForm {
                 Source::Record(record) => Some(self.whole(record)),
                 Source::Missing(reason) => Some(self.bare(offset, Some(reason))),
                 Source::Marker => None,
+                &Source::NeedsMemory { bytes } if offset == self.dead.first_offset => {
+                    return Err(BatchError::NeedsMemory { bytes });
+                }
+                Source::NeedsMemory { .. } => break,
             };
             if let Some(letter) = letter {
                 size += size_of(&letter);
@@ -105,7 +113,7 @@ impl LetterForm {
         let plain = self.compression.unwrap_or(Compression::None);
         let mut bare = match source {
             Source::Record(record) => self.naming(record, Some(TOO_LARGE)),
-            Source::Missing(_) | Source::Marker => self.bare(offset, Some(TOO_LARGE)),
+            Source::Missing(_) | Source::Marker | Source::NeedsMemory { .. } => self.bare(offset, Some(TOO_LARGE)),
         };
         let own_headers = letter.headers.iter().filter(|header| !is_letter_header(header));
         let mut without_copy = bare.clone();
@@ -159,6 +167,7 @@ impl LetterForm {
             {}
             let source = match records.peek() {
                 Some(Ok(record)) if record.offset == offset => Source::Record(record.clone()),
+                Some(&Err(BatchError::NeedsMemory { bytes })) => Source::NeedsMemory { bytes },
                 Some(Err(_)) => Source::Missing(UNREADABLE),
                 Some(Ok(_)) | None => Source::Missing(NOT_IN_THE_LOG),
             };

@@ -322,6 +322,10 @@ impl Partition {
                     "the disk is too full to compact the log, retrying later"
                 );
             }
+        } else if matches!(error, LogError::InvalidBatch(records::BatchError::NeedsMemory { .. })) {
+            if failures.is_due() {
+                tracing::warn!(partition = %self.name(), %error, "compaction lacks memory, retrying later");
+            }
         } else if matches!(error, LogError::Storage { .. } | LogError::Poisoned { .. }) {
             if failures.is_due() {
                 tracing::warn!(partition = %self.name(), %error, "compaction failed with a storage error");
