@@ -181,7 +181,7 @@ impl Broker {
             replicas,
             publisher,
             session: session.state(),
-            apis: ApiState::new(&config.network, &config.memory),
+            apis: Arc::new(ApiState::new(&config.network, &config.memory)),
             quotas: ClientQuotas::new(config.quotas),
             usage: ClientUsage::default(),
             telemetry,
@@ -200,10 +200,10 @@ impl Broker {
             new_uuid: Arc::clone(new_uuid),
             faults,
         });
-        let follower = Arc::downgrade(&context);
+        let follower = Arc::downgrade(&context.apis);
         context.shared.budgets.limit.follow(move |shares| {
-            if let Some(context) = follower.upgrade() {
-                context.apis.resize(shares);
+            if let Some(apis) = follower.upgrade() {
+                apis.resize(shares);
             }
         });
         let broker = Self {

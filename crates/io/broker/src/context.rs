@@ -96,7 +96,7 @@ pub struct BrokerContext {
     /// The state of the session with the controller.
     pub session: watch::Receiver<SessionState>,
     /// State of the APIs between requests, for example fetch sessions.
-    pub apis: ApiState,
+    pub apis: Arc<ApiState>,
     /// The group coordinator.
     pub(crate) groups: Arc<GroupCoordinator>,
     /// This broker's transaction coordinator, and the means to call the transaction coordinators of other brokers.

@@ -10,7 +10,8 @@
 
 use std::sync::Arc;
 
-use replicas::{MemoryPool, ResponseRoom};
+use config::MemoryShare;
+use replicas::{MemoryBudgets, MemoryPool, ResponseRoom};
 use wire::messages::ApiKey;
 
 use super::exchange::{ApiFault, Handled, Handling};
@@ -56,14 +57,16 @@ const UNRESERVED: [ApiKey; 8] = [
 ];
 
 /// The bytes to reserve for a request's elements (RESERVE-1).
-pub(super) fn weigh(pool: &MemoryPool, key: ApiKey, request: &ApiRequest) -> Result<usize, ApiFault> {
+pub(super) fn weigh(budgets: &MemoryBudgets, key: ApiKey, request: &ApiRequest) -> Result<usize, ApiFault> {
+    let pool = &budgets.responses;
     let (most, length, is_reserved) = (pool.listing_bytes_max(), request.body.len(), !UNRESERVED.contains(&key));
     // The heaviest body has a long name, and an element for every further four bytes. A short one needs no second look.
     if !is_reserved && length.saturating_mul(length) / 8 <= most {
         return Ok(0);
     }
     let bytes = wire::decoded_bytes(request.header.api_key, request.header.api_version, &request.body);
-    if bytes > most {
+    // Replicas shrink the pool, but a client must still be able to fetch from all of them.
+    if bytes > most && (is_reserved || bytes > budgets.limit.whole().bytes_for(MemoryShare::Responses) / 2) {
         return Err(ApiFault::TooLarge { bytes, most });
     }
     Ok(if is_reserved { bytes } else { 0 })

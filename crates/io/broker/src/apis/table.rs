@@ -287,7 +287,7 @@ fn run<Context: Send + Sync + 'static>(
     request: ApiRequest,
 ) -> Handling {
     let pool = &node.shared.budgets.responses;
-    let refused = match reservation::weigh(pool, row.key, &request) {
+    let refused = match reservation::weigh(&node.shared.budgets, row.key, &request) {
         Ok(weight) => match row.refusal(node, &request) {
             None => return reservation::start(pool, row.key, weight, handler, Arc::clone(context), request),
             Some(refused) => refused,

@@ -338,6 +338,27 @@ async fn requests_that_fill_the_pool_halfway_through_all_arrive() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn half_received_requests_do_not_wait_for_each_other_in_a_pool_that_has_shrunk() {
+    let memory = MemoryBudgets::new(config::MemoryConfig {
+        configured_bytes: None,
+        detected_bytes: Some(1 << 30),
+    });
+    let (large, mut sessions) = (request(ApiKey::Produce, 1, 3_000_000), Vec::new());
+    let (first, rest) = large.split_at(600_000);
+    for _ in 0..6 {
+        let mut session = Session::within(&memory);
+        assert!(session.takes(first).await);
+        sessions.push(session);
+    }
+    memory.limit.on_measured(64 << 20, u64::MAX);
+    let senders = sessions
+        .iter_mut()
+        .map(|it| async { it.takes(rest).await || it.task.is_finished() });
+    assert_eq!(futures::future::join_all(senders).await, [true; 6]);
+    assert!(Session::within(&memory).takes(&large).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_request_that_can_never_fit_closes_its_connection_at_once() {
     for (key, bytes) in [(ApiKey::Produce, 5_000_000), (ApiKey::Metadata, 1_000_000)] {
         let mut session = Session::new();

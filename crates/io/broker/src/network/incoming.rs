@@ -4,11 +4,15 @@
 //! holds little, and one that waits for memory leaves its bytes in the socket. In a busy pool, a request reserves its whole
 //! size instead (POOL-2).
 
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use replicas::{MemoryBudgets, MemoryPool, Pace, Reservation};
 use tokio::io::AsyncRead;
-use tokio::time::timeout_at;
+use tokio::time::{timeout, timeout_at};
 use wire::messages::ApiKey;
 use wire::{FrameError, FrameReader, FrameStep};
 
@@ -16,6 +20,24 @@ use crate::apis::ApiFault;
 
 /// What is read without a reservation. Two more bytes ensure that the API key is known by then.
 const UNRESERVED_BYTES: usize = MemoryPool::FREE_BYTES + 2;
+
+/// How often a request that waits with memory checks whether its pool has shrunk.
+const SHRINK_CHECK: Duration = Duration::from_secs(2);
+
+/// Waits for the rest of a request's memory. POOL-2 holds only for the size `pool_bytes` at which the first part was reserved.
+/// In a smaller pool, such parts may wait for each other, so the request gives up.
+async fn grown(mut room: Reservation, bytes: usize, pool: Arc<MemoryPool>, pool_bytes: usize) -> Option<Reservation> {
+    let holds_memory = !room.is_free();
+    {
+        let mut growing = pin!(room.grow(bytes));
+        while timeout(SHRINK_CHECK, &mut growing).await.is_err() {
+            if holds_memory && pool.size_bytes() < pool_bytes {
+                return None;
+            }
+        }
+    }
+    Some(room)
+}
 
 /// A whole request.
 pub(super) struct Received {
@@ -39,10 +61,12 @@ pub(super) struct Incoming {
     pub(super) reader: FrameReader,
     room: Option<Reservation>,
     /// Takes the place of `room` while that waits for more.
-    growing: Option<BoxFuture<'static, Reservation>>,
+    growing: Option<BoxFuture<'static, Option<Reservation>>>,
     pace: Option<Pace>,
     request_max_bytes: usize,
     frame_bytes: usize,
+    /// The size of the pool at the request's first reservation.
+    pool_bytes: usize,
     /// The bytes of the frame that its pool knows to have moved.
     noted_bytes: usize,
 }
@@ -56,6 +80,7 @@ impl Incoming {
             pace: None,
             request_max_bytes,
             frame_bytes: 0,
+            pool_bytes: 0,
             noted_bytes: 0,
         }
     }
@@ -73,9 +98,10 @@ impl Incoming {
     ) -> Result<Received, NoRequest> {
         loop {
             if let Some(growing) = &mut self.growing {
-                self.room = Some(growing.await);
+                let grown = growing.await;
                 // The wait wasn't the client's fault.
                 (self.growing, self.pace) = (None, None);
+                self.room = Some(grown.ok_or(NoRequest::TooSlow)?);
             }
             match self.step(source).await? {
                 FrameStep::Whole(frame) => {
@@ -98,6 +124,9 @@ impl Incoming {
                         let bytes = frame_bytes;
                         return Err(NoRequest::TooLarge(ApiFault::TooLarge { bytes, most }));
                     }
+                    if self.room.is_none() {
+                        self.pool_bytes = pool.size_bytes();
+                    }
                     let mut room = self.room.take().unwrap_or_else(|| pool.reservation());
                     let before = room.bytes();
                     if room.try_grow(bytes) && (bytes >= frame_bytes || pool.unused_bytes() >= most) {
@@ -108,10 +137,8 @@ impl Incoming {
                     if room.try_grow(frame_bytes) {
                         self.room = Some(room);
                     } else {
-                        self.growing = Some(Box::pin(async move {
-                            room.grow(frame_bytes).await;
-                            room
-                        }));
+                        let grown = grown(room, frame_bytes, Arc::clone(pool), self.pool_bytes);
+                        self.growing = Some(Box::pin(grown));
                     }
                 }
             }

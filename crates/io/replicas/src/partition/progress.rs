@@ -137,10 +137,10 @@ impl Partition {
             Some(Setback::Own(reason)) => (reason.as_str(), FAILING),
             Some(Setback::Shared(reason)) => (&**reason, FAILING),
             // A large refill serves its partitions in turn.
-            None if self.repair_turns().are_scarce() && !state.health.is_stalled() => {
-                progress.waits_since = None;
-                return;
-            }
+            None if self.repair_turns().are_scarce() && !state.health.is_stalled() => (
+                "other repairs take the disk's time, or the leader sends no records",
+                10 * SILENT,
+            ),
             None => match self.throttled(leader, self.shared.local) {
                 throttled if throttled.by_leader || throttled.by_follower => {
                     ("a replication throttle lets no records pass", SILENT)

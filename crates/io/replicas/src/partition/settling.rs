@@ -14,6 +14,8 @@ use super::partition::{Partition, Role};
 
 /// For how long after the change requests wait.
 const SETTLING: Duration = Duration::from_secs(2);
+/// For how long one ListOffsets waits. The offsets of its other partitions wait with it.
+const LISTING: Duration = Duration::from_millis(750);
 
 impl Partition {
     /// Whether this leader is below its min ISR, and will probably reach it in moments. It takes no lock otherwise.
@@ -41,7 +43,7 @@ impl Partition {
 
     /// Waits until a new leader knows its latest offset (KIP-207). `since` is the request's arrival.
     pub async fn await_latest_offset(&self, since: Instant, timeout: Option<Duration>) {
-        let deadline = (self.lock().registered_at + SETTLING).min(since + timeout.unwrap_or(SETTLING).min(SETTLING));
+        let deadline = (self.lock().registered_at + SETTLING).min(since + timeout.unwrap_or(LISTING).min(LISTING));
         while self.gauges().is_leader && self.gauges().latest_offset.is_none() && Instant::now() < deadline {
             sleep(CHANGE_PAUSE).await;
         }

@@ -117,8 +117,15 @@ async fn the_latest_offset_waits_for_a_new_leader_but_not_for_an_old_one() {
     leader.produce(1, 0).await;
     leader.elect(8, &[1, RUNNING]);
     assert_eq!(leader.list(3).await, (ErrorCode::LeaderNotAvailable, 0), "a scrape");
-    assert_eq!(leader.list(6).await, (ErrorCode::OffsetNotAvailable, 2));
-    assert_eq!(leader.list(6).await, (ErrorCode::OffsetNotAvailable, 0));
+    let began = Instant::now();
+    for _ in 0..8 {
+        assert_eq!(leader.list(6).await, (ErrorCode::OffsetNotAvailable, 0));
+    }
+    assert_eq!(began.elapsed().as_secs(), 2, "only the first requests wait");
     leader.elect(9, &[1, RUNNING]);
-    assert_eq!(tokio::join!(leader.list(6), leader.recover()).0, (ErrorCode::None, 1));
+    let list = async {
+        sleep(SECOND / 2).await;
+        leader.list(6).await
+    };
+    assert_eq!(tokio::join!(list, leader.recover()).0, (ErrorCode::None, 0));
 }

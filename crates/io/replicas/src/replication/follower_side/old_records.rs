@@ -9,7 +9,8 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rpc::proto::Push;
+use metadata::levels::Level;
+use rpc::proto::{Lane, Push};
 use types::FollowId;
 
 use super::super::to_leader::{Closed, ToLeaderTx};
@@ -80,6 +81,10 @@ impl OldRecords {
 impl LaneTask {
     /// Takes the pushes that must wait out of a message.
     pub(super) fn defer_old(&mut self, pushes: &mut Vec<Push>) {
+        // A leader of release 0.5 has one window for a stream, which waiting pushes would fill.
+        if self.lane == Lane::Tail && self.fetcher.shared.image.load().level() == Level::OLDEST {
+            return;
+        }
         let message_bytes: usize = pushes.iter().map(|push| push.records.len()).sum();
         pushes.retain_mut(|push| {
             let follow = FollowId(push.follow_id);

@@ -12,22 +12,11 @@ const LIMIT: &str = "klamm.memory.limit.bytes";
 
 #[test]
 fn what_never_fits_is_refused_with_the_limit_and_hides_nothing_else() {
-    let builder = with_registry(1).property(LIMIT, "67108864");
-    let cluster = builder
+    let builder = with_registry(1).property(LIMIT, "1073741824");
+    let mut cluster = builder
         .property("klamm.console.listener", "127.0.0.1:0")
         .start()
         .unwrap();
-    let rest = Rest::of(&cluster, 1);
-    let record = |fields: usize| {
-        let fields = Vec::from_iter((0..fields).map(|it| json!({"name": format!("f{it}"), "type": "int"})));
-        json!({"type": "record", "name": "R", "fields": fields}).to_string()
-    };
-    rest.register("fits", &record(2_000));
-    let body = json!({"schema": record(20_000)}).to_string();
-    let (status, refusal) = rest.ask("POST", "/subjects/large/versions", &body);
-    assert!(status == 413 && refusal.to_string().contains(LIMIT), "{refusal}");
-    assert_eq!(rest.get("/schemas").1.as_array().unwrap().len(), 1);
-
     let topic = TopicSpec::new("orders", 3, 1).config("max.message.bytes", "9000000");
     cluster.create_topic(&topic).unwrap();
     // The first two need more than a reader starts with. The others are too large to decompress, and to fetch.
@@ -46,6 +35,23 @@ fn what_never_fits_is_refused_with_the_limit_and_hides_nothing_else() {
         producer.send(record).unwrap();
         producer.flush(Duration::from_secs(SECONDS)).unwrap();
     }
+    // A small node wouldn't have accepted these records.
+    cluster.terminate(1).unwrap();
+    cluster.node(1).unwrap().set_property(LIMIT, "67108864").unwrap();
+    cluster.restart(1).unwrap();
+    cluster.wait_for_brokers(1, SECONDS).unwrap();
+
+    let rest = Rest::of(&cluster, 1);
+    let record = |fields: usize| {
+        let fields = Vec::from_iter((0..fields).map(|it| json!({"name": format!("f{it}"), "type": "int"})));
+        json!({"type": "record", "name": "R", "fields": fields}).to_string()
+    };
+    rest.register("fits", &record(2_000));
+    let body = json!({"schema": record(20_000)}).to_string();
+    let (status, refusal) = rest.ask("POST", "/subjects/large/versions", &body);
+    assert!(status == 413 && refusal.to_string().contains(LIMIT), "{refusal}");
+    assert_eq!(rest.get("/schemas").1.as_array().unwrap().len(), 1);
+
     let log = cluster.nodes()[0].log();
     let address = log.rsplit_once("console=http://").unwrap().1.split_whitespace().next();
     let mut visitor = Visitor::of(address.unwrap());
