@@ -430,6 +430,11 @@ fn within(copy: &RecordsCopy, offsets: Range<Offset>) -> Result<Replacement, Opt
         if batch.header.base_offset >= offsets.end {
             break;
         }
+        if is_filler(&batch.header) && batch.header.next_offset() > offsets.end && !found.is_empty() {
+            // The other replica has skipped more than this one lacks. Its earlier records are still good.
+            let (batches, end) = (found, batch.header.base_offset);
+            return Ok(Replacement { batches, end });
+        }
         if batch.header.base_offset < offsets.start || batch.header.next_offset() > offsets.end {
             return Err(Some(batch.header.base_offset).filter(|base| *base < offsets.start));
         }
@@ -439,4 +444,35 @@ fn within(copy: &RecordsCopy, offsets: Range<Offset>) -> Result<Replacement, Opt
         batches: found,
         end: Offset(copy.next_offset).min(offsets.end),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use records::{BATCH_HEADER_BYTES, BatchBuilder, NewRecord};
+    use types::TimestampMs;
+
+    use super::*;
+
+    #[test]
+    fn the_records_before_a_longer_skip_of_the_other_replica_are_copied() {
+        let batch = |offset| {
+            let builder = BatchBuilder::new().base_offset(Offset(offset));
+            builder.with(NewRecord::new(TimestampMs(5), "k", "v")).finish().unwrap()
+        };
+        // The offsets 3 to 13, without a timestamp or records.
+        let mut filler = batch(3)[..BATCH_HEADER_BYTES].to_vec();
+        filler[8..12].copy_from_slice(&49_i32.to_be_bytes());
+        filler[23..27].copy_from_slice(&10_i32.to_be_bytes());
+        filler[35..43].fill(0xff);
+        filler[57..].fill(0);
+        let crc = types::crc32c(&filler[21..]);
+        filler[17..21].copy_from_slice(&crc.to_be_bytes());
+        let copy = RecordsCopy {
+            records: [&batch(2)[..], &filler].concat().into(),
+            next_offset: 14,
+            ..RecordsCopy::default()
+        };
+        let found = within(&copy, Offset(2)..Offset(4)).unwrap();
+        assert_eq!((found.batches.len(), found.end), (1, Offset(3)));
+    }
 }
