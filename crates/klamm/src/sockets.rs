@@ -19,6 +19,7 @@ use crate::controller_admins::ControllerAdmins;
 use crate::controller_listener::ControllerListener;
 use crate::http::NodeHealth;
 use crate::listening::bind;
+use crate::memory_watch::MemoryWatch;
 use crate::node_registry;
 use crate::open_files::FileShares;
 
@@ -30,6 +31,7 @@ pub(crate) struct Sockets {
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) shares: FileShares,
+    pub(crate) memory: MemoryWatch,
     pub(crate) console: Option<Console>,
     /// The schema registry's ports, until the broker takes them.
     pub(crate) registry: Mutex<Vec<TcpListener>>,
@@ -87,6 +89,10 @@ impl Ports for Sockets {
         let names = bound.iter().map(|(name, _)| name.as_str());
         let limits = connection_limits(&self.config.defaults, names);
         let admins = ControllerAdmins::start(self, controller, limits.clone());
+        let memory = admins.clients.memory_limit();
+        self.memory.forward(&self.runtime, move |now| {
+            memory.on_measured(now.limit_bytes, now.page_cache_bytes)
+        });
         let connections = ConnectionLimits::new(limits);
         let budget = SocketBudget::new(self.shares.nodes, self.shares.nodes);
         let server = GrpcServer::start(services);
@@ -114,11 +120,19 @@ impl Ports for Sockets {
     }
 
     fn serve_broker(&self, bound: Self::Bound, broker: &Arc<BrokerContext>, services: Services) -> Self::Serving {
+        let memory = self.health.memory.clone();
+        broker.registry.share_memory(memory.clone());
         let internal = GrpcServer::start(services);
         let inter_broker = &self.config.listeners.inter_broker;
         let registry = std::mem::take(&mut *self.registry.lock());
         let for_registry = registry.first().map_or(0, |_| self.shares.registry());
         let budget = SocketBudget::new(self.shares.clients - for_registry, self.shares.nodes);
+        let (limit, places) = (broker.shared.budgets.limit.clone(), Arc::clone(&budget));
+        places.set_memory_limit(limit.whole().connections_max());
+        self.memory.forward(&self.runtime, move |now| {
+            limit.on_measured(now.limit_bytes, now.page_cache_bytes);
+            places.set_memory_limit(limit.whole().connections_max());
+        });
         let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal, &budget);
         if !self.config.roles.controller {
             self.watch_stores(broker.images());
@@ -128,7 +142,7 @@ impl Ports for Sockets {
         let broker = Arc::clone(broker);
         tokio::spawn(async move {
             if log_when_serving(&broker).await.is_some() && !registry.is_empty() {
-                node_registry::serve(registry, &broker, for_registry);
+                node_registry::serve(registry, &broker, for_registry, &memory);
             }
         });
         server

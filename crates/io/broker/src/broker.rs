@@ -158,7 +158,8 @@ impl Broker {
 
         let replication = Arc::new(ReplicationServer::new(Arc::clone(&replicas), identity.clone()));
         let push_bytes = config.network.telemetry_max_bytes as usize;
-        let telemetry = ClientTelemetry::new(push_bytes, Arc::clone(&shared.steady), replicas.pool().clone());
+        let (pool, decoders) = (replicas.pool().clone(), shared.budgets.decoders.clone());
+        let telemetry = ClientTelemetry::new(push_bytes, Arc::clone(&shared.steady), pool, decoders);
         let node = Arc::new(NodeContext {
             config: Arc::clone(config),
             shared,
@@ -180,7 +181,7 @@ impl Broker {
             replicas,
             publisher,
             session: session.state(),
-            apis: ApiState::new(&config.network, &config.memory),
+            apis: Arc::new(ApiState::new(&config.network, &config.memory)),
             quotas: ClientQuotas::new(config.quotas),
             usage: ClientUsage::default(),
             telemetry,
@@ -198,6 +199,12 @@ impl Broker {
             dialer: Arc::clone(&environment.dialer),
             new_uuid: Arc::clone(new_uuid),
             faults,
+        });
+        let follower = Arc::downgrade(&context.apis);
+        context.shared.budgets.limit.follow(move |shares| {
+            if let Some(apis) = follower.upgrade() {
+                apis.resize(shares);
+            }
         });
         let broker = Self {
             context,

@@ -1,5 +1,6 @@
 //! The side for Linux.
 
+use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
 use std::net::TcpStream;
@@ -12,6 +13,8 @@ use std::path::Path;
 
 use rustix::fs::{Advice, AtFlags, FallocateFlags, StatxFlags};
 use rustix::io::{DupFlags, Errno};
+
+pub use crate::portable::{MemoryNow, SocketQueues};
 
 /// Fails on other systems, with a message that begins with the feature's name.
 pub fn require_linux(_feature: &str) -> io::Result<()> {
@@ -40,24 +43,51 @@ pub fn mount_id(path: &Path) -> Option<String> {
 
 /// The memory that this process may use: the limit of its cgroup, or else the machine's memory.
 pub fn memory_limit() -> Option<u64> {
-    crate::memory_limit::lowest(&|path| Some(String::from_utf8_lossy(&fs::read(path).ok()?).into_owned()))
+    crate::memory_limit::measure(&|path| read_text(path).ok()).map(|now| now.limit_bytes)
+}
+
+/// Like [`memory_limit`], for repeated calls. `None` if a read fails for the moment, which could hide a limit.
+pub fn memory_now() -> Option<MemoryNow> {
+    let has_failed = Cell::new(false);
+    let note = |error: &io::Error| {
+        if matches!(
+            Errno::from_io_error(error),
+            Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM)
+        ) {
+            has_failed.set(true);
+        }
+    };
+    crate::memory_limit::measure(&|path| read_text(path).inspect_err(note).ok()).filter(|_| !has_failed.get())
+}
+
+fn read_text(path: &Path) -> io::Result<String> {
+    Ok(String::from_utf8_lossy(&fs::read(path)?).into_owned())
 }
 
 /// Limits the bytes that wait in a TCP socket. Bytes on their way don't count, so a distant peer isn't slowed.
-#[expect(unsafe_code, reason = "rustix lacks this socket option")]
 pub fn limit_unsent(socket: BorrowedFd<'_>, bytes: usize) {
-    let bytes = libc::c_int::try_from(bytes).unwrap_or(libc::c_int::MAX);
-    let (value, length) = ((&raw const bytes).cast(), size_of_val(&bytes) as libc::socklen_t);
+    set_option(socket, libc::IPPROTO_TCP, libc::TCP_NOTSENT_LOWAT, bytes);
+}
+
+/// The bytes that the kernel holds for a socket, with its own overhead.
+#[expect(unsafe_code, reason = "rustix lacks this socket option")]
+pub fn socket_queues(socket: BorrowedFd<'_>) -> SocketQueues {
+    const SO_MEMINFO: libc::c_int = 55;
+    let mut figures = [0_u32; 6];
+    let (value, mut length) = (figures.as_mut_ptr().cast(), size_of_val(&figures) as libc::socklen_t);
+    // SAFETY: the descriptor is open, and the kernel writes at most `length` bytes to `value`.
+    unsafe { libc::getsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, SO_MEMINFO, value, &raw mut length) };
+    let [received, .., written] = figures.map(|bytes| bytes as usize);
+    SocketQueues { received, written }
+}
+
+/// Returns whether the kernel has accepted the option.
+#[expect(unsafe_code, reason = "rustix lacks some socket options")]
+pub(crate) fn set_option(socket: BorrowedFd<'_>, level: libc::c_int, name: libc::c_int, value: usize) -> bool {
+    let value = libc::c_int::try_from(value).unwrap_or(libc::c_int::MAX);
+    let (value, length) = ((&raw const value).cast(), size_of_val(&value) as libc::socklen_t);
     // SAFETY: the descriptor is open, and `value` points to `length` bytes that outlive the call.
-    unsafe {
-        libc::setsockopt(
-            socket.as_raw_fd(),
-            libc::IPPROTO_TCP,
-            libc::TCP_NOTSENT_LOWAT,
-            value,
-            length,
-        )
-    };
+    unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, value, length) == 0 }
 }
 
 /// Reads up to `length` bytes from the page cache. Fails with `WouldBlock` if the read might wait for the disk.
@@ -109,6 +139,9 @@ pub fn allocate(file: &File, length: u64) -> Result<(), Errno> {
 /// The kernel reports a failed write only once. So treat an error like that of a sync: a later sync may succeed.
 #[expect(unsafe_code, reason = "rustix has no sync_file_range")]
 pub fn write_out(file: &File, range: Range<u64>, wait: bool) -> io::Result<()> {
+    if !has_own_pages(file) {
+        return if wait { sync_range(file, range) } else { Ok(()) };
+    }
     let waits = libc::SYNC_FILE_RANGE_WAIT_BEFORE | libc::SYNC_FILE_RANGE_WAIT_AFTER;
     let flags = libc::SYNC_FILE_RANGE_WRITE | if wait { waits } else { 0 };
     let (start, length) = (range.start.cast_signed(), (range.end - range.start).cast_signed());
@@ -122,6 +155,48 @@ pub fn write_out(file: &File, range: Range<u64>, wait: bool) -> io::Result<()> {
         Some(Errno::NOSYS | Errno::OPNOTSUPP) => crate::portable::write_out(file, range, wait),
         _ => Err(error),
     }
+}
+
+/// Whether `sync_file_range` is known to reach the disk. It writes only the file's own pages in the page cache. On
+/// overlayfs the pages belong to another file, and ZFS has its own cache. The call then succeeds without writing.
+pub(crate) fn has_own_pages(file: &File) -> bool {
+    const EXT4: u32 = 0xef53;
+    const XFS: u32 = 0x5846_5342;
+    const BTRFS: u32 = 0x9123_683e;
+    const F2FS: u32 = 0xf2f5_2010;
+    rustix::fs::fstatfs(file).is_ok_and(|found| [EXT4, XFS, BTRFS, F2FS].contains(&(found.f_type as u32)))
+}
+
+/// Syncs a part of a file that is open for writing. Only `msync` passes a range to the file system's own sync.
+#[expect(unsafe_code, reason = "the standard library can't map a file")]
+pub(crate) fn sync_range(file: &File, range: Range<u64>) -> io::Result<()> {
+    /// A multiple of every page size.
+    const ALIGNMENT: u64 = 64 << 10;
+    let start = range.start / ALIGNMENT * ALIGNMENT;
+    let (length, descriptor) = ((range.end - start) as usize, file.as_raw_fd());
+    let (anywhere, position) = (std::ptr::null_mut(), start.cast_signed());
+    // SAFETY: the kernel chooses unused addresses, and nothing reads or writes them.
+    let mapping = unsafe {
+        libc::mmap(
+            anywhere,
+            length,
+            libc::PROT_NONE,
+            libc::MAP_SHARED,
+            descriptor,
+            position,
+        )
+    };
+    if mapping == libc::MAP_FAILED {
+        return file.sync_data();
+    }
+    // SAFETY: the addresses are those of the mapping above.
+    let synced = match unsafe { libc::msync(mapping, length, libc::MS_SYNC) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    };
+    // SAFETY: the same, and they aren't used afterwards.
+    unsafe { libc::munmap(mapping, length) };
+    synced
 }
 
 /// Frees the cached pages of a synced file. A failure only leaves them there. Blocks on the disk.

@@ -20,6 +20,7 @@ use crate::metadata::{MetadataConfirmation, Peers, SessionLease, Witnesses};
 use crate::metrics::ReplicaMetrics;
 use crate::partition::Activity;
 use crate::refused_topics::RefusedTopics;
+use crate::repair_turns::RepairTurns;
 use crate::replication::{FollowerSigns, UnsharedStarts};
 use crate::sync_queue::SyncQueue;
 use crate::write_gate::WriteGate;
@@ -111,6 +112,8 @@ pub(crate) struct DirectoryQueues {
     pub(crate) gate: WriteGate,
     /// The logs that wait for a commit or a sync.
     pub(crate) syncs: SyncQueue,
+    /// The repairs that wait for the disk time that clients leave.
+    pub(crate) repairs: Arc<RepairTurns>,
     /// Notified when a log start offset or a promise to sync has to be checkpointed at once.
     pub(crate) checkpoint_due: Notify,
 }
@@ -140,9 +143,10 @@ impl BrokerShared {
     pub fn new(config: &ServerConfig, clock: Arc<dyn Clock>) -> (Arc<Self>, Queues) {
         let (proposals, proposals_rx) = mpsc::channel(PROPOSALS_DEPTH);
         let (deletions, deletions_rx) = mpsc::channel(DELETIONS_DEPTH);
-        let directories = WriteGate::all(config).into_iter().map(|gate| DirectoryQueues {
-            gate,
+        let directories = config.log_dirs.iter().map(|_| DirectoryQueues {
+            gate: WriteGate::default(),
             syncs: SyncQueue::default(),
+            repairs: Arc::default(),
             checkpoint_due: Notify::new(),
         });
         let shared = Arc::new(Self {
@@ -168,7 +172,7 @@ impl BrokerShared {
             lease: SessionLease::default(),
             witnesses: Witnesses::default(),
             confirmation: MetadataConfirmation::default(),
-            tails: TailBudget::new(config.memory.bytes_for(MemoryShare::Tails)),
+            tails: TailBudget::default(),
             writing: AtomicUsize::new(0),
             limit_warning: logging::Reminder::default(),
             any_full: AtomicBool::new(false),
@@ -180,7 +184,13 @@ impl BrokerShared {
             damage: DamageReports::default(),
             events: EventReports::default(),
         });
-        shared.client_memory().set_node_limit(config.memory.limit_bytes());
+        shared.budgets.limit.make_room_for(config);
+        let (tails, client_memory) = (shared.tails.clone(), Arc::clone(shared.client_memory()));
+        shared.budgets.limit.follow(move |shares| {
+            tails.resize(shares.bytes_for(MemoryShare::Tails));
+            client_memory.set_node_limit(shares.limit_bytes());
+        });
+        shared.resize_gates();
         let queues = Queues {
             proposals: proposals_rx,
             disk: DiskQueues {
@@ -188,6 +198,15 @@ impl BrokerShared {
             },
         };
         (shared, queues)
+    }
+
+    /// Divides the bytes that may be unwritten now among the log directories.
+    pub(crate) fn resize_gates(&self) {
+        let bytes = self.budgets.limit.unsynced_bytes();
+        self.metrics.unwritten_limit_bytes.set(bytes.cast_signed());
+        for directory in &self.directories {
+            directory.gate.resize(bytes / self.directories.len() as u64);
+        }
     }
 
     /// The memory for the state of clients.

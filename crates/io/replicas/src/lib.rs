@@ -20,6 +20,7 @@ mod metrics;
 pub mod misdirected;
 mod partition;
 mod refused_topics;
+mod repair_turns;
 mod replication;
 mod sync_queue;
 pub mod testing;
@@ -36,7 +37,7 @@ pub use internal_topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, 
 pub use log_reader::{LogReadError, LogReader, RemoteRecords, SearchLimit, awaits_download};
 pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
 pub use manager::{FutureReplica, ReplicaManager, RescueError};
-pub use memory::{MemoryBudgets, MemoryPool, Pace, Reservation};
+pub use memory::{MemoryBudgets, MemoryLimit, MemoryPool, Pace, Part, Reservation, ResponseRoom};
 pub use metadata::MetadataConfirmation;
 pub use metadata::event_reports::report_events;
 pub use metadata::{
@@ -50,4 +51,5 @@ pub use partition::{
     ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange,
 };
 pub use partition::{Prefetch, RemoteRead, TierStatus};
+pub use repair_turns::RepairTurn;
 pub use replication::{ReplicaFetchers, ReplicationServer, StallWatch, report_isr_changes, report_log_starts};

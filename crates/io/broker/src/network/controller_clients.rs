@@ -12,7 +12,7 @@ use config::ServerConfig;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use login::{AcceptedWith, Authenticated, NodeSecurity};
-use replicas::{BlockingPool, BrokerShared, ControllerClient};
+use replicas::{BlockingPool, BrokerShared, ControllerClient, MemoryLimit};
 use rpc::{PeerAddress, PeerIdentity};
 use tokio::sync::watch;
 use types::{Clock, MetadataOffset};
@@ -90,6 +90,12 @@ impl ControllerClients {
         })
     }
 
+    /// The limit of the memory for requests and responses.
+    #[must_use]
+    pub fn memory_limit(&self) -> MemoryLimit {
+        self.settings.memory.limit.clone()
+    }
+
     /// Passes the member's current metadata to the handlers. Call it after each change, because responses wait for it.
     pub fn refresh(&self) {
         // The channel's lock orders concurrent calls, so the image never goes back.
@@ -109,7 +115,7 @@ impl ControllerClients {
         body: Bytes,
     ) -> BoxFuture<'static, Option<ResponseFrame>> {
         let client = Arc::new(self.new_client(listener, address));
-        let handling = dispatch_on_controller(&self.node, ApiRequest { header, body, client });
+        let handling = dispatch_on_controller(&self.node, ApiRequest::new(header, body, client));
         handling.map(|handled| handled.ok().flatten()).boxed()
     }
 

@@ -21,6 +21,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId};
 use super::coordinator_kind::{CoordinatorKind, Response};
 use super::held_replies::HeldReplies;
 use super::image_view::{ImageSource, ImageView};
+use super::listed_replies::counted;
 use super::load_round::LoadRound;
 use super::loader::{LoadError, load, replay};
 use super::shard_budget::ShardBudget;
@@ -38,9 +39,9 @@ const OPERATIONS_PER_STEP: usize = 64;
 const TOMBSTONES_PER_BATCH: usize = 4_000;
 /// Maximum copies for an undo in one batch. With the default limit for metadata, these stay below 1 MB.
 const COPIES_PER_BATCH: usize = 200;
-/// Requests wait for a load until it has taken this long (CO-4). Most loads take milliseconds, while librdkafka pauses
-/// for up to 0.5 s after COORDINATOR_LOAD_IN_PROGRESS.
-const SHORT_LOAD: Duration = Duration::from_millis(500);
+/// Requests wait for a load until it has taken this long (CO-4). After COORDINATOR_LOAD_IN_PROGRESS, librdkafka pauses
+/// for up to 0.5 s, and Sarama drops a commit without an error. No client's default timeout is as short as this.
+const SHORT_LOAD: Duration = Duration::from_secs(3);
 /// Pause before the shard retries loading, after its log couldn't be read.
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 /// A shard that can't be loaded logs this at most once in this time.
@@ -308,8 +309,13 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
 
     /// Carries out the `effects` that the shard returned: appends the records, replays them into the shard, and
     /// replies.
-    fn execute_as(&mut self, write: Write, effects: ShardEffects<Kind::Shard>) {
+    fn execute_as(&mut self, write: Write, mut effects: ShardEffects<Kind::Shard>) {
         let appended = match write {
+            Write::Listing(room) => {
+                let replies = std::mem::take(&mut effects.replies).into_iter();
+                effects.replies = replies.map(|reply| counted::<Kind>(reply, &room)).collect();
+                self.append(&effects.records, None)
+            }
             Write::Records => self.append(&effects.records, None),
             Write::RecordsIn(transaction) => self.append(&effects.records, Some(transaction)),
             Write::Marker(marker) => self

@@ -24,16 +24,12 @@ pub(crate) fn remote_records(tier: &Arc<Tier>) -> Box<dyn RemoteRecords> {
         tier: Arc::downgrade(tier),
         reported: Arc::default(),
     };
-    let room_bytes = tier
-        .replicas
-        .shared()
-        .budgets
-        .limit
-        .bytes_for(config::MemoryShare::Downloads);
+    let limit = &tier.replicas.shared().budgets.limit;
+    let room = limit.permits(|shares| shares.bytes_for(config::MemoryShare::Downloads));
     Box::new(BucketRecords(Downloads::new(
         Arc::clone(&tier.bucket),
         Arc::new(host),
-        room_bytes,
+        room,
     )))
 }
 
@@ -72,7 +68,10 @@ impl RemoteRecords for BucketRecords {
         pool: &BlockingPool,
     ) -> Result<ListedOffset, LogReadError> {
         let (source, status) = (source_of(partition, remote), partition.tier_status());
-        let found = self.0.find_time(&source, remote.offsets.start, time, pool).await;
+        let found = self
+            .0
+            .find_time(&source, remote.offsets.start, time, pool, partition.decoders())
+            .await;
         let found = found.map_err(failed)?.or(local);
         let next = found.map_or(status.high_watermark, |(_, offset, _)| offset);
         let catalog = self.0.catalog(&source).await.map_err(failed)?;

@@ -1,15 +1,16 @@
 //! Runs the checks of produced batches that take too long for the async worker.
 //!
 //! Requests take turns on a bounded number of threads, in the order of their arrival. Long checks have threads of
-//! their own, so that an ordinary request never waits for one. The bounds also limit the memory of the decoders.
+//! their own, so that an ordinary request never waits for one.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 
-use config::{MemoryConfig, MemoryShare};
-use records::BatchError;
+use config::MemoryConfig;
+use records::{BatchError, Decoders};
 use replicas::BlockingPool;
+use rpc::Permits;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, oneshot};
 
@@ -17,8 +18,6 @@ use super::produce_checks::{BatchCheck, Budget, Checked, Place, Progress};
 
 const LIGHT_THREADS_MAX: usize = 32;
 const SCHEMA_THREADS_MAX: usize = 8;
-/// A long check may need zstd's largest window.
-const HEAVY_BYTES: usize = 128 << 20;
 /// Writing a batch of this size takes some milliseconds.
 const LARGE_APPEND_BYTES: usize = 4 << 20;
 
@@ -29,13 +28,14 @@ pub(super) struct CheckQueue {
     /// The results of the checks that have left `waiting`.
     pub(super) done: Vec<Result<Checked, BatchError>>,
     pub(super) budget: Budget,
+    pub(super) decoders: Decoders,
 }
 
 impl CheckQueue {
     fn take_turn(mut self, place: Place) -> Self {
         self.budget.begin_turn(place);
         while let Some(check) = self.waiting.pop_front() {
-            match check.advance(&mut self.budget) {
+            match check.advance(&mut self.budget, &self.decoders) {
                 Progress::Done(result) => self.done.push(result),
                 Progress::Unfinished(check) => {
                     self.waiting.push_front(*check);
@@ -53,26 +53,30 @@ impl CheckQueue {
 /// A broker's threads for checks.
 #[derive(Debug)]
 pub(crate) struct CheckThreads {
-    light: Arc<Semaphore>,
+    light: Permits,
     /// These threads use at most half of the cores.
-    pub(super) heavy: Arc<Semaphore>,
+    pub(super) heavy: Permits,
     /// The threads that read records by their schemas. Topics without that check never wait for them.
-    schemas: Arc<Semaphore>,
+    schemas: Permits,
 }
 
 impl CheckThreads {
     pub(crate) fn new(memory: &MemoryConfig) -> Self {
-        let cores = available_parallelism().map_or(1, usize::from);
-        let heavy = (cores / 2)
-            .min(memory.bytes_for(MemoryShare::Decoders) / HEAVY_BYTES)
-            .max(1);
-        Self {
-            light: Arc::new(Semaphore::new(cores.clamp(2, LIGHT_THREADS_MAX).min(memory.decoders()))),
-            heavy: Arc::new(Semaphore::new(heavy)),
-            schemas: Arc::new(Semaphore::new(
-                (cores / 2).clamp(1, SCHEMA_THREADS_MAX).min(memory.decoders()),
-            )),
-        }
+        let threads = Self {
+            light: Permits::new(0),
+            heavy: Permits::new(0),
+            schemas: Permits::new(0),
+        };
+        threads.resize(memory);
+        threads
+    }
+
+    pub(crate) fn resize(&self, memory: &MemoryConfig) {
+        let (cores, decoders) = (available_parallelism().map_or(1, usize::from), memory.decoders());
+        self.light.resize(cores.clamp(2, LIGHT_THREADS_MAX).min(decoders));
+        self.heavy.resize((cores / 2).clamp(1, decoders));
+        self.schemas
+            .resize((cores / 2).clamp(1, SCHEMA_THREADS_MAX).min(decoders));
     }
 
     /// Finishes at least the first check of `queue`. Without threads in `pool`, as in the simulation, the checks run on

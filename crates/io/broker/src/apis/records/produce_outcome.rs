@@ -37,7 +37,7 @@ pub(super) enum Taken {
     Appended(Appended),
     /// It waits for a thread that checks it.
     Unchecked(Box<(Target, BatchCheck)>),
-    /// It waits for the schema registry, or for a thread that reads it by its schemas.
+    /// It waits for the min ISR, for the schema registry, or for a thread that reads it by its schemas.
     Held(Box<(Target, Checked)>),
     /// It waits for the transaction coordinator.
     Waiting(Box<FirstBatch>),
@@ -176,4 +176,17 @@ impl ProducedPartition {
         }
         answer
     }
+}
+
+/// Counts a batch in its topic's metrics, once it is appended or refused. A refusal for its sequence gets the leader epoch.
+pub(super) fn counted(partition: &Partition, mut taken: Result<Taken, Failure>) -> Result<Taken, Failure> {
+    match &mut taken {
+        Ok(Taken::Appended(_)) => partition.traffic().on_produce(ErrorCode::None),
+        Ok(Taken::Unchecked(_) | Taken::Held(_) | Taken::Waiting(_)) => {}
+        Err(failure) => {
+            partition.traffic().on_produce(failure.error);
+            failure.note_gap(partition);
+        }
+    }
+    taken
 }
