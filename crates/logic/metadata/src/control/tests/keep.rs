@@ -171,6 +171,23 @@ fn an_interrupted_rescue_keeps_the_settings_of_the_topic_that_it_replaces() {
 }
 
 #[test]
+fn a_rescue_replaces_no_topic_until_the_upgrade_is_finished() {
+    let mut cluster = Cluster::at(crate::levels::Level::OLDEST, 1);
+    cluster.start(1, false);
+    cluster.topic("t", &[1]);
+    let plan = Request::RescueTopic(proto::RescueTopicRequest {
+        name: "t".to_owned(),
+        replace: true,
+        ..Default::default()
+    });
+    let set_aside = Request::SetTopicAside(proto::SetTopicAsideRequest { name: "t".to_owned() });
+    for request in [plan, set_aside] {
+        assert_eq!(code(cluster.request(request).error_code), ErrorCode::PolicyViolation);
+    }
+    assert!(cluster.image.topic("t").is_some());
+}
+
+#[test]
 fn names_that_differ_in_case_collide_only_beside_a_disk_that_ignores_case() {
     let mut cluster = Cluster::with_brokers(1, 1);
     let create = |cluster: &mut Cluster, names: &[&str]| {

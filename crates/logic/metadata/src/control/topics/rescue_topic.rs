@@ -56,15 +56,14 @@ pub(super) fn set_topic_aside(
 /// Sets a topic aside for a rescue, and keeps its settings (RESCUE-4).
 ///
 /// # Errors
-/// As [`set_topic_aside`].
+/// As [`set_topic_aside`], or the upgrade isn't finished.
 pub fn begin_replacement(
     image: &MetadataImage,
     request: &SetTopicAsideRequest,
 ) -> Result<Decision<SetTopicAsideResponse>, ApiError> {
     let mut decision = set_topic_aside(image, request)?;
-    if let Some(topic) = image.topic(&request.name)
-        && image.level() >= Level::REPLACED_TOPICS
-    {
+    if let Some(topic) = image.topic(&request.name) {
+        check_replaceable(image)?;
         let config = |entry: &ConfigEntry| Config {
             key: entry.key.clone(),
             value: entry.value.clone(),
@@ -87,6 +86,15 @@ pub fn begin_replacement(
     Ok(decision)
 }
 
+/// Below its level, the metadata can't keep the replaced topic's settings and offsets through an interruption.
+fn check_replaceable(image: &MetadataImage) -> Result<(), ApiError> {
+    if image.level() >= Level::REPLACED_TOPICS {
+        return Ok(());
+    }
+    let message = "--replace needs format level 6: run `klamm cluster upgrade finish`, or give another name with --as";
+    Err(ApiError::new(ErrorCode::PolicyViolation, message))
+}
+
 /// Creates the rescued topic. A request without a topic id changes nothing, and gets an unused id. A repeated request
 /// succeeds.
 ///
@@ -105,6 +113,7 @@ pub fn rescue_topic(
     let mut records: Vec<MetadataRecord> = Vec::new();
     match namesake.filter(|_| request.replace) {
         Some(topic) => {
+            check_replaceable(image)?;
             let topic_id = uuid_bytes(topic.id.0);
             records.push(SetTopicAside { topic_id }.into());
         }
