@@ -10,7 +10,7 @@ use super::table::Replica;
 
 /// Maximum number of partitions listed in one warning.
 const NAMED: usize = 20;
-const ADVICE: &str = "mount the disk and restart the broker, or accept the loss with \
+const ADVICE: &str = "mount the disk and restart the broker, or rescue what `klamm log list` shows, or accept the loss with \
     `klamm cluster elect --type unclean TOPIC/NUMBER` (or `--all`, once all other brokers run)";
 
 /// Replicas of this broker without a log in any of its directories.

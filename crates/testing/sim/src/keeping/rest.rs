@@ -20,6 +20,7 @@ use crate::fabric::NodeId;
 use crate::faults::Fault;
 use crate::hosts::End;
 use crate::invariants::Violation;
+use crate::missing_disks::LOOKS_AFTER_MS;
 use crate::run::SETTLE_MS;
 use crate::transactions::Router;
 use crate::view::{NodeView, two_votes};
@@ -99,7 +100,7 @@ impl World {
                     .try_recv()
                     .is_ok_and(|reply| asks_for_restart(&reply.error_message))
                 {
-                    self.shut_down(node, 20)?;
+                    self.as_operator(|world| world.shut_down(node, 20))?;
                 }
             }
         }
@@ -112,9 +113,17 @@ impl World {
             let host = &self.hosts[&node];
             let context = host.running.as_ref().and_then(|it| it.parts.lock().context.clone());
             if host.ailing && host.heals_at.is_none() && context.is_some_and(|it| it.replicas.logs().any_offline()) {
-                self.inflict(Fault::Kill(vec![(node, 20)]))?;
+                self.as_operator(|world| world.inflict(Fault::Kill(vec![(node, 20)])))?;
             }
         }
+        Ok(())
+    }
+
+    /// A restart by the operator doesn't begin the chaos again, so the looks for missing disks go on.
+    fn as_operator(&mut self, restart: impl FnOnce(&mut Self) -> Result<(), Violation>) -> Result<(), Violation> {
+        let was_looking = self.operator_at.is_some();
+        restart(self)?;
+        self.operator_at = was_looking.then_some(self.now_ms + LOOKS_AFTER_MS);
         Ok(())
     }
 
@@ -122,9 +131,9 @@ impl World {
     fn restart_damaged_hosts(&mut self) -> Result<(), Violation> {
         for node in self.keeping.damaged_hosts.clone() {
             if self.dice.random_bool(0.5) {
-                self.inflict(Fault::Kill(vec![(node, 20)]))?;
+                self.as_operator(|world| world.inflict(Fault::Kill(vec![(node, 20)])))?;
             } else {
-                self.shut_down(node, 20)?;
+                self.as_operator(|world| world.shut_down(node, 20))?;
             }
             self.wait_for_rest(SETTLE_MS)?;
         }
