@@ -167,6 +167,13 @@ pub(crate) fn has_own_pages(file: &File) -> bool {
     rustix::fs::fstatfs(file).is_ok_and(|found| [EXT4, XFS, BTRFS, F2FS].contains(&(found.f_type as u32)))
 }
 
+/// Whether `path` is, or would be, on a file system whose sync ignores the range that it is given.
+pub fn syncs_whole_files(path: &Path) -> bool {
+    const ZFS: u32 = 0x2fc1_2fc1;
+    let found = path.ancestors().find_map(|folder| rustix::fs::statfs(folder).ok());
+    found.is_some_and(|found| found.f_type as u32 == ZFS)
+}
+
 /// Syncs a part of a file that is open for writing. Only `msync` passes a range to the file system's own sync.
 #[expect(unsafe_code, reason = "the standard library can't map a file")]
 pub(crate) fn sync_range(file: &File, range: Range<u64>) -> io::Result<()> {

@@ -32,6 +32,11 @@ pub(crate) fn printed_id(command: &mut Command) -> Option<String> {
     String::from_utf8(output.stdout).ok().filter(|id| !id.trim().is_empty())
 }
 
+/// False, because only Linux's file systems are known.
+pub fn syncs_whole_files(_path: &Path) -> bool {
+    false
+}
+
 /// `None`, because nothing tells two mounts of a volume apart.
 pub fn mount_id(_path: &Path) -> Option<String> {
     None

@@ -62,8 +62,10 @@ impl WriteGate {
         self.limit_bytes.store(limit_bytes, Ordering::Relaxed);
     }
 
-    fn limit_bytes(&self) -> u64 {
-        self.limit_bytes.load(Ordering::Relaxed)
+    fn limit_bytes(&self, health: &DirectoryHealth) -> u64 {
+        self.limit_bytes
+            .load(Ordering::Relaxed)
+            .min(health.backlog().bytes_max())
     }
 
     /// Whether an append to any log of the directory may begin at once.
@@ -72,12 +74,12 @@ impl WriteGate {
     }
 
     pub(crate) fn has_room(&self, health: &DirectoryHealth) -> bool {
-        !self.has_queue.load(Ordering::Relaxed) && health.backlog().bytes() < self.limit_bytes()
+        !self.has_queue.load(Ordering::Relaxed) && health.backlog().bytes() < self.limit_bytes(health)
     }
 
     /// Whether the backlog is so large that it doesn't wait for the periodic sync.
     pub(crate) fn is_backlog_high(&self, health: &DirectoryHealth) -> bool {
-        health.backlog().bytes() >= self.limit_bytes() / 2 && !health.is_offline()
+        health.backlog().bytes() >= self.limit_bytes(health) / 2 && !health.is_offline()
     }
 
     /// Starts to write the backlog, if it is high.
@@ -129,7 +131,7 @@ impl WriteGate {
         // In an offline directory, the append gets its error.
         let room_bytes = || match health.is_offline() {
             true => u64::MAX,
-            false => self.limit_bytes().saturating_sub(health.backlog().bytes()),
+            false => self.limit_bytes(health).saturating_sub(health.backlog().bytes()),
         };
         let admit = async {
             loop {

@@ -8,6 +8,7 @@
 //!   overlap, and the directory is offline before the next one begins.
 //! - BACKLOG-2: a sync ends, even if its file grows meanwhile. The broker admits appends as the backlog shrinks. A part
 //!   of each step stays in the backlog until the sync ends, so the file grows more slowly than the disk writes it.
+//! - BACKLOG-3: on ZFS, a step writes its whole file. The backlog is kept so small there that this doesn't look like a stall.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -26,6 +27,8 @@ const STEP_BYTES_FIRST: u64 = 1 << 20;
 const STEP_BYTES_MIN: u64 = 256 << 10;
 /// Large enough to keep a fast network disk busy. A disk that slows down to 1 MB/s still ends such a step in time.
 const STEP_BYTES_MAX: u64 = 8 << 20;
+/// The largest backlog under BACKLOG-3. A disk of 4 MB/s writes it in time.
+const UNSTEPPED_BYTES_MAX: u64 = 32 << 20;
 /// The most files in one step.
 const STEP_FILES: usize = 64;
 /// One in this many bytes of a step stays in the backlog until its sync ends (BACKLOG-2).
@@ -35,6 +38,7 @@ const WITHHELD: u64 = 8;
 #[derive(Debug)]
 pub struct Backlog {
     bytes: AtomicU64,
+    bytes_max: u64,
     stepped_bytes: AtomicU64,
     step_bytes: AtomicU64,
     next_file: AtomicU64,
@@ -56,9 +60,14 @@ impl Drop for InFlight<'_> {
     }
 }
 
-impl Default for Backlog {
-    fn default() -> Self {
+impl Backlog {
+    pub(crate) fn new(syncs_whole_files: bool) -> Self {
         Self {
+            bytes_max: if syncs_whole_files {
+                UNSTEPPED_BYTES_MAX
+            } else {
+                u64::MAX
+            },
             bytes: AtomicU64::new(0),
             stepped_bytes: AtomicU64::new(0),
             step_bytes: AtomicU64::new(STEP_BYTES_FIRST),
@@ -66,9 +75,13 @@ impl Default for Backlog {
             files: Mutex::default(),
         }
     }
-}
 
-impl Backlog {
+    /// The bytes that may wait, whatever the memory allows (BACKLOG-3).
+    #[must_use]
+    pub fn bytes_max(&self) -> u64 {
+        self.bytes_max
+    }
+
     /// The bytes that wait.
     #[must_use]
     pub fn bytes(&self) -> u64 {

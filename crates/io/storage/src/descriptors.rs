@@ -200,6 +200,10 @@ impl FileSystem for Limited {
         self.inner.volume_id(path)
     }
 
+    fn syncs_whole_files(&self, path: &Path) -> bool {
+        self.inner.syncs_whole_files(path)
+    }
+
     fn mount_id(&self, path: &Path) -> Option<String> {
         self.inner.mount_id(path)
     }

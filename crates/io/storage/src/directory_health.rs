@@ -113,7 +113,7 @@ impl DirectoryHealth {
             path: path.to_owned(),
             status: AtomicU8::new(ONLINE),
             slow: AtomicBool::new(false),
-            backlog: Backlog::default(),
+            backlog: Backlog::new(file_system.syncs_whole_files(path)),
             without_progress_ms: AtomicU64::new(0),
             reason: OnceLock::new(),
             reserve: Reserve::new(Arc::clone(&file_system), path, DATA_RESERVE_BYTES),

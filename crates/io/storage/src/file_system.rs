@@ -270,6 +270,11 @@ pub trait FileSystem: Debug + Send + Sync {
         None
     }
 
+    /// Whether [`File::write_out`] writes the whole file on the volume of `path`.
+    fn syncs_whole_files(&self, _path: &Path) -> bool {
+        false
+    }
+
     /// A text that the volume of `path` keeps for life, and that a new volume from its snapshot doesn't have. `None` if the
     /// system can't tell.
     fn volume_id(&self, _path: &Path) -> Option<String> {

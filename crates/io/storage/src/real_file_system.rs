@@ -311,6 +311,10 @@ impl FileSystem for RealFileSystem {
         platform::volume_id(path)
     }
 
+    fn syncs_whole_files(&self, path: &Path) -> bool {
+        platform::syncs_whole_files(path)
+    }
+
     fn mount_id(&self, path: &Path) -> Option<String> {
         platform::mount_id(path)
     }
