@@ -37,9 +37,10 @@ pub(crate) async fn check(node: &ServerConfig) -> anyhow::Result<()> {
 
 /// Starts to answer. The broker must have the current users and ACLs by now (LISTEN-1).
 pub(crate) fn serve(sockets: Vec<TcpListener>, broker: &BrokerContext, connections_max: usize, memory: &HttpMemory) {
-    let connections_max = connections_max.min(memory.size_bytes() / CONNECTION_BYTES);
-    let spare = connections_max / 4;
-    let budget = SocketBudget::new(connections_max - spare, spare);
+    let spare = connections_max.min(memory.size_bytes() / CONNECTION_BYTES) / 4;
+    let followed = memory.clone();
+    let fitting = move || followed.size_bytes() / CONNECTION_BYTES / 4 * 3;
+    let budget = SocketBudget::within_memory(connections_max - spare, spare, fitting);
     let ports = sockets
         .into_iter()
         .zip(&broker.config.security.registry)

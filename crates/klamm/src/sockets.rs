@@ -126,12 +126,12 @@ impl Ports for Sockets {
         let inter_broker = &self.config.listeners.inter_broker;
         let registry = std::mem::take(&mut *self.registry.lock());
         let for_registry = registry.first().map_or(0, |_| self.shares.registry());
-        let budget = SocketBudget::new(self.shares.clients - for_registry, self.shares.nodes);
-        let (limit, places) = (broker.shared.budgets.limit.clone(), Arc::clone(&budget));
-        places.set_memory_limit(limit.whole().connections_max());
+        let limit = broker.shared.budgets.limit.clone();
+        let fitting = move || limit.whole().connections_max();
+        let budget = SocketBudget::within_memory(self.shares.clients - for_registry, self.shares.nodes, fitting);
+        let limit = broker.shared.budgets.limit.clone();
         self.memory.forward(&self.runtime, move |now| {
             limit.on_measured(now.limit_bytes, now.page_cache_bytes);
-            places.set_memory_limit(limit.whole().connections_max());
         });
         let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal, &budget);
         if !self.config.roles.controller {

@@ -45,6 +45,13 @@ impl ApiRange {
 /// Whether the caller has memory for a response of this many bytes.
 pub type Admits<'a> = &'a (dyn Fn(usize) -> bool + Sync);
 
+/// The memory for the large responses of a client whose calls have no [`Admits`].
+pub trait ResponseMemory: std::fmt::Debug + Send + Sync {
+    /// Waits for the memory of a response of this size, or says why there is none. The reservation lasts as long as any text
+    /// of the decoded response.
+    fn reserve(&self, bytes: usize) -> futures::future::BoxFuture<'_, Result<Box<dyn Send>, String>>;
+}
+
 /// A request of any type. It is encoded when the broker, and so the version, is known.
 #[derive(Clone, Copy)]
 pub struct Call<'a> {

@@ -5,6 +5,7 @@
 //! Three checks detect a wrong peer: the limit on the frame size, the connection's first bytes, and the correlation id.
 //! The decode guard then checks the response, so that a broken server can't make the codec allocate without a bound.
 
+use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Waker};
@@ -21,7 +22,7 @@ use wire::protocol::{Encodable, Request, StrBytes};
 use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, FrameStep, NotKafka, skip_tagged_fields};
 
 use crate::call::api_name;
-use crate::{ApiRange, Call, ClientError, ConnectError, Connector, Opened, Pipe, Reply};
+use crate::{ApiRange, Call, ClientError, ConnectError, Connector, Opened, Pipe, Reply, ResponseMemory};
 
 /// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
 /// partitions takes 10 MB.
@@ -39,6 +40,7 @@ pub struct Client {
     address: Arc<str>,
     connection: Connection,
     reader: FrameReader,
+    memory: Option<Arc<dyn ResponseMemory>>,
     client_id: StrBytes,
     correlation_id: i32,
     ranges: Vec<ApiRange>,
@@ -47,6 +49,18 @@ pub struct Client {
     /// cancelled.
     broken: bool,
     opened_at: Instant,
+}
+
+/// A response with its part of a [`ResponseMemory`].
+struct Reserved {
+    frame: Bytes,
+    _room: Box<dyn Send>,
+}
+
+impl AsRef<[u8]> for Reserved {
+    fn as_ref(&self) -> &[u8] {
+        &self.frame
+    }
 }
 
 #[derive(Debug)]
@@ -137,6 +151,13 @@ impl Client {
         self.reader = FrameReader::new(bytes_max);
     }
 
+    /// Reserves `memory` for each large response before it is read.
+    #[must_use]
+    pub fn within(mut self, memory: Arc<dyn ResponseMemory>) -> Self {
+        self.memory = Some(memory);
+        self
+    }
+
     fn greet<'a>(
         connection: Connection,
         address: &'a str,
@@ -148,6 +169,7 @@ impl Client {
                 address: address.into(),
                 connection,
                 reader: FrameReader::new(RESPONSE_BYTES_MAX),
+                memory: None,
                 client_id: StrBytes::from_string(client_id.to_owned()),
                 correlation_id: 0,
                 ranges: Vec::new(),
@@ -351,15 +373,27 @@ impl Client {
             }
             Err(_) => return Err(deadline.missed(&self.address, "send")),
         }
-        let (reader, allowed) = (&mut self.reader, admits.map_or(usize::MAX, |_| 0));
+        let (reader, memory) = (&mut self.reader, self.memory.as_deref());
+        let allowed = if admits.is_some() || memory.is_some() {
+            0
+        } else {
+            usize::MAX
+        };
+        let refused = |reason| FrameError::Io(io::Error::new(io::ErrorKind::OutOfMemory, reason));
         let receive = async {
-            match reader.next_within(stream, allowed).await? {
-                FrameStep::Whole(frame) => Ok(Some(frame)),
-                FrameStep::Closed => Ok(None),
-                FrameStep::Needs { frame_bytes, .. } if admits.is_none_or(|it| it(frame_bytes)) => {
-                    reader.next(stream).await
+            let bytes = match reader.next_within(stream, allowed).await? {
+                FrameStep::Whole(frame) => return Ok(Some(frame)),
+                FrameStep::Closed => return Ok(None),
+                FrameStep::Needs { frame_bytes, .. } => frame_bytes,
+            };
+            match (admits, memory) {
+                (Some(admits), _) if !admits(bytes) => Err(refused("out of memory".to_owned())),
+                (None, Some(memory)) => {
+                    let _room = memory.reserve(bytes).await.map_err(refused)?;
+                    let frame = reader.next(stream).await?;
+                    Ok(frame.map(|frame| Bytes::from_owner(Reserved { frame, _room })))
                 }
-                FrameStep::Needs { .. } => Err(FrameError::Io(std::io::ErrorKind::OutOfMemory.into())),
+                _ => reader.next(stream).await,
             }
         };
         let read = timeout_at(deadline.at, receive).await;

@@ -18,7 +18,7 @@ mod requests;
 mod router;
 mod sasl_client;
 
-pub use call::{Admits, ApiRange, Call, Reply};
+pub use call::{Admits, ApiRange, Call, Reply, ResponseMemory};
 pub use client::{Client, SOFTWARE_NAME};
 pub use client_error::ClientError;
 pub use connector::{ConnectError, Connector, Opened};

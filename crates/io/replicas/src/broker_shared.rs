@@ -228,7 +228,7 @@ impl BrokerShared {
         }
     }
 
-    /// The unacknowledged bytes of a new stream to a follower. At least two messages keep the link busy.
+    /// The unacknowledged bytes of a new replication stream, on either side. At least two messages keep the link busy.
     pub(crate) fn replication_window(&self) -> usize {
         let followers = self.image.load().brokers().count().saturating_sub(1).max(1);
         (self.budgets.limit.bytes_for(MemoryShare::Replication) / followers).clamp(2 << 20, 8 << 20)

@@ -4,6 +4,7 @@
 //! when the regular ones are taken. A connection in a spare place must speak at once, and its listener closes it unless
 //! it comes from a node. While no place is free, new connections wait in the kernel's backlog.
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,14 +26,21 @@ const PROOF: Duration = Duration::from_secs(5);
 const WARNING_PAUSE_SECONDS: u64 = 60;
 
 /// The places for the connections of some listeners.
-#[derive(Debug)]
 pub struct SocketBudget {
     /// The regular places that the open files allow.
     files: usize,
+    /// The regular places that the memory allows now.
+    fitting: Box<dyn Fn() -> usize + Send + Sync>,
     regular: Permits,
     spare: Permits,
     warned_of_limit: Reminder<WARNING_PAUSE_SECONDS>,
     warned_of_error: Reminder<WARNING_PAUSE_SECONDS>,
+}
+
+impl fmt::Debug for SocketBudget {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("SocketBudget").finish_non_exhaustive()
+    }
 }
 
 /// The place of one connection. It is free again when this is dropped.
@@ -46,8 +54,19 @@ impl SocketBudget {
     /// Creates a budget with `regular` places for any connection, and `spare` more for other nodes.
     #[must_use]
     pub fn new(regular: usize, spare: usize) -> Arc<Self> {
+        Self::within_memory(regular, spare, || usize::MAX)
+    }
+
+    /// Like [`Self::new`], with at most as many regular places as `fitting` says at the time. Open connections stay open.
+    #[must_use]
+    pub fn within_memory(
+        regular: usize,
+        spare: usize,
+        fitting: impl Fn() -> usize + Send + Sync + 'static,
+    ) -> Arc<Self> {
         Arc::new(Self {
             files: regular,
+            fitting: Box::new(fitting),
             regular: Permits::new(regular),
             spare: Permits::new(spare),
             warned_of_limit: Reminder::default(),
@@ -55,9 +74,8 @@ impl SocketBudget {
         })
     }
 
-    /// Sets how many regular places the node's memory allows. Open connections stay open.
-    pub fn set_memory_limit(&self, connections: usize) {
-        self.regular.resize(connections.min(self.files));
+    fn follow_memory(&self) {
+        self.regular.resize((self.fitting)().min(self.files));
     }
 
     /// Waits for a free place and a new connection. A failed accept is retried after a pause. Dropping the future loses
@@ -83,6 +101,7 @@ impl SocketBudget {
     }
 
     async fn place(&self) -> SocketPlace {
+        self.follow_memory();
         let (_permit, is_spare) = tokio::select! {
             biased;
             Ok(permit) = Arc::clone(&self.regular).acquire_owned() => (permit, false),
@@ -98,6 +117,7 @@ impl SocketBudget {
         if !place.is_spare {
             return place;
         }
+        self.follow_memory();
         if let Ok(_permit) = Arc::clone(&self.regular).try_acquire_owned() {
             let is_spare = false;
             return SocketPlace { _permit, is_spare };
@@ -146,6 +166,8 @@ impl SocketPlace {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use futures::FutureExt;
     use tokio::io::AsyncWriteExt;
 
@@ -173,11 +195,11 @@ mod tests {
 
     #[tokio::test]
     async fn the_memory_limit_leaves_the_spare_places_and_may_rise() {
-        let budget = SocketBudget::new(2, 1);
-        budget.set_memory_limit(1);
+        static FITTING: AtomicUsize = AtomicUsize::new(1);
+        let budget = SocketBudget::within_memory(2, 1, || FITTING.load(Ordering::Relaxed));
         let places = [budget.place().await, budget.place().await];
         assert_eq!(places.each_ref().map(SocketPlace::is_spare), [false, true]);
-        budget.set_memory_limit(100);
+        FITTING.store(100, Ordering::Relaxed);
         let last = budget.place().await;
         assert!(!last.is_spare() && budget.place().now_or_never().is_none());
     }

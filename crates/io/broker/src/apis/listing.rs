@@ -5,7 +5,7 @@ use wire::protocol::{Encodable, Message};
 use wire::{EncodedList, RequestHeader};
 
 use super::exchange::{ApiFault, Handled};
-use crate::context::NodeContext;
+use crate::context::{ApiRequest, NodeContext};
 
 /// The array of a response.
 pub(super) struct Listing<'a> {
@@ -18,6 +18,17 @@ impl<'a> Listing<'a> {
     pub(super) fn new(node: &'a NodeContext, header: &'a RequestHeader, room: &'a ResponseRoom) -> Self {
         let list = EncodedList::new(header);
         Self { list, room, node }
+    }
+
+    /// A listing of all these elements.
+    pub(super) fn of(
+        node: &'a NodeContext,
+        request: &'a ApiRequest,
+        mut elements: impl Iterator<Item: Encodable>,
+    ) -> Result<Self, ApiFault> {
+        let mut listing = Self::new(node, &request.header, &request.room);
+        elements.try_for_each(|element| listing.push(&element))?;
+        Ok(listing)
     }
 
     pub(super) fn push(&mut self, element: &impl Encodable) -> Result<(), ApiFault> {

@@ -1,7 +1,9 @@
 //! Runs every handler within the node's memory for responses.
 //!
 //! - RESERVE-1: a request's elements take a hundred times their size once they are decoded and answered. That memory is reserved
-//!   before the handler starts. A request for which it can never suffice is refused.
+//!   before the handler starts. A request for which it can never suffice is refused. Produce and the fetches keep it while they
+//!   wait for others, so each has a pool of its own. A request takes its frame, its elements and its response in this order,
+//!   and never waits for a pool of which it has a part.
 //! - RESERVE-2: the response of a listing has a reservation before it waits for its client. If there is no room, the response
 //!   is discarded, and the request waits for its size and is handled again. So waiting takes no memory, and a small
 //!   response never waits for its turn behind large ones. Handlers count large parts as they build them ([`ResponseRoom`]).
@@ -9,9 +11,11 @@
 //! Other requests change something, and can't be repeated. The connection counts their responses.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::MemoryShare;
 use replicas::{MemoryBudgets, MemoryPool, ResponseRoom};
+use tokio::time::sleep;
 use wire::messages::ApiKey;
 
 use super::exchange::{ApiFault, Handled, Handling};
@@ -44,37 +48,36 @@ pub(super) const LISTINGS: [ApiKey; 22] = [
     ApiKey::DescribeShareGroupOffsets,
 ];
 
-/// The requests whose elements are only limited. They wait for other clients, or must never wait themselves.
-const UNRESERVED: [ApiKey; 8] = [
-    ApiKey::Produce,
-    ApiKey::Fetch,
-    ApiKey::ShareFetch,
-    ApiKey::JoinGroup,
-    ApiKey::SyncGroup,
-    ApiKey::ConsumerGroupHeartbeat,
-    ApiKey::ShareGroupHeartbeat,
-    ApiKey::StreamsGroupHeartbeat,
-];
+/// How often a fetch that has waited very long looks whether others need the memory of its elements.
+const YIELD_CHECK: Duration = Duration::from_secs(2);
+
+/// The pool for the elements of a request that waits for others (RESERVE-1).
+fn own_pool(budgets: &MemoryBudgets, key: ApiKey) -> Option<&Arc<MemoryPool>> {
+    match key {
+        ApiKey::Produce => Some(&budgets.produce_entries),
+        ApiKey::Fetch | ApiKey::ShareFetch => Some(&budgets.fetch_entries),
+        _ => None,
+    }
+}
 
 /// The bytes to reserve for a request's elements (RESERVE-1).
 pub(super) fn weigh(budgets: &MemoryBudgets, key: ApiKey, request: &ApiRequest) -> Result<usize, ApiFault> {
-    let pool = &budgets.responses;
-    let (most, length, is_reserved) = (pool.listing_bytes_max(), request.body.len(), !UNRESERVED.contains(&key));
-    // The heaviest body has a long name, and an element for every further four bytes. A short one needs no second look.
-    if !is_reserved && length.saturating_mul(length) / 8 <= most {
-        return Ok(0);
-    }
     let bytes = wire::decoded_bytes(request.header.api_key, request.header.api_version, &request.body);
-    // Replicas shrink the pool, but a client must still be able to fetch from all of them.
-    if bytes > most && (is_reserved || bytes > budgets.limit.whole().bytes_for(MemoryShare::Responses) / 2) {
+    let most = match own_pool(budgets, key) {
+        // Replicas shrink the pool, but a client must still be able to use all of them. It then takes the whole pool.
+        Some(pool) if bytes > pool.size_bytes() => budgets.limit.whole().bytes_for(MemoryShare::Entries),
+        Some(pool) => pool.size_bytes(),
+        None => budgets.responses.listing_bytes_max(),
+    };
+    if bytes > most {
         return Err(ApiFault::TooLarge { bytes, most });
     }
-    Ok(if is_reserved { bytes } else { 0 })
+    Ok(bytes)
 }
 
 /// Starts a handler. `weight` is the result of [`weigh`].
 pub(super) fn start<Context: Send + Sync + 'static>(
-    pool: &Arc<MemoryPool>,
+    budgets: &MemoryBudgets,
     key: ApiKey,
     weight: usize,
     handler: Handler<Context>,
@@ -83,19 +86,38 @@ pub(super) fn start<Context: Send + Sync + 'static>(
 ) -> Handling {
     if LISTINGS.contains(&key) {
         let handle = move |request| handler(Arc::clone(&context), request);
-        return Box::pin(list(Arc::clone(pool), weight, request, handle));
+        return Box::pin(list(Arc::clone(&budgets.responses), weight, request, handle));
     }
     if weight <= MemoryPool::FREE_BYTES {
         return handler(context, request);
     }
-    let mut reserved = pool.reservation();
+    let own_pool = own_pool(budgets, key);
+    let (has_own_pool, mut reserved) = (own_pool.is_some(), own_pool.unwrap_or(&budgets.responses).reservation());
     Box::pin(async move {
         // No later request may overtake this one (CONN-7).
         let pending = request.client.pending_append.try_lock();
-        reserved.list(weight).await;
+        if has_own_pool {
+            reserved.grow(weight).await;
+        } else {
+            reserved.list(weight).await;
+        }
         drop(pending);
-        handler(context, request).await
+        tokio::select! {
+            biased;
+            handled = handler(context, request) => handled,
+            () = is_in_the_way(reserved.pool()), if has_own_pool && key != ApiKey::Produce => {
+                Err(ApiFault::NoMemory { bytes: weight })
+            }
+        }
     })
+}
+
+/// Returns when a fetch must give up its elements. A client could otherwise keep them for its whole `fetch.max.wait.ms`.
+async fn is_in_the_way(pool: &MemoryPool) {
+    sleep(MemoryPool::FETCH_WAIT + YIELD_CHECK).await;
+    while pool.waiting() == 0 {
+        sleep(YIELD_CHECK).await;
+    }
 }
 
 /// See RESERVE-2.

@@ -98,6 +98,55 @@ async fn what_can_never_fit_is_refused_at_once() {
     }
 }
 
+fn fetch_of(partitions: usize, max_wait_ms: i32) -> FetchRequest {
+    let partition = fetch_request::FetchPartition::default().with_partition_max_bytes(1000);
+    let topic = fetch_request::FetchTopic::default()
+        .with_topic(TopicName(text("a")))
+        .with_partitions(vec![partition; partitions]);
+    FetchRequest::default()
+        .with_max_wait_ms(max_wait_ms)
+        .with_min_bytes(1)
+        .with_topics(vec![topic])
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_entries_of_requests_that_wait_for_others_are_reserved_first() {
+    let lone = small_broker().await;
+    let budgets = &lone.context().shared.budgets;
+    let topic = produce_request::TopicProduceData::default().with_partition_data(vec![Default::default(); 1000]);
+    let produce = ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]);
+    let sync = SyncGroupRequest::default().with_assignments(vec![Default::default(); 1000]);
+    let subscribed = Some(vec![TopicName(text("a")); 1000]);
+    let heartbeat = ConsumerGroupHeartbeatRequest::default().with_subscribed_topic_names(subscribed);
+    let waits = async |pool, send: &dyn Fn() -> Handling| {
+        let all = fill(pool);
+        let mut waiting = send();
+        assert!(timeout(Duration::from_secs(5), &mut waiting).await.is_err());
+        assert_eq!(pool.waiting(), 1);
+        drop(all);
+        assert!(waiting.await.is_ok());
+        lone.client.response_room.lock().take();
+        assert_eq!(pool.used_bytes(), 0);
+    };
+    waits(&budgets.produce_entries, &|| lone.send(9, &produce)).await;
+    waits(&budgets.fetch_entries, &|| lone.send(12, &fetch_of(1000, 0))).await;
+    waits(&budgets.responses, &|| lone.send(4, &sync)).await;
+    waits(&budgets.responses, &|| lone.send(0, &heartbeat)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_fetch_keeps_its_entries_only_while_nobody_needs_them() {
+    let lone = small_broker().await;
+    let pool = &lone.context().shared.budgets.fetch_entries;
+    let mut parked = lone.send(12, &fetch_of(1000, 600_000));
+    assert!(timeout(Duration::from_secs(100), &mut parked).await.is_err());
+    assert!(pool.used_bytes() > 300_000);
+
+    let mut other = pool.reservation();
+    let (handled, ()) = tokio::join!(parked, other.grow(pool.size_bytes()));
+    assert!(matches!(handled, Err(ApiFault::NoMemory { .. })));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_coordinators_answer_without_room_is_asked_for_again() {
     let (lone, group) = (member().await, GroupId(text("g")));

@@ -170,7 +170,8 @@ static TABLE: &[ApiRow] = rows! {
     UpdateFeatures => node::update_features (cluster Alter) [both],
     DescribeCluster => node::describe_cluster
         (Describe on Cluster, Alter on Cluster, ClusterAction on Cluster, Describe on Topic, DescribeConfigs on Topic,
-         Describe on Group, DescribeConfigs on Group, DescribeConfigs on Cluster, Delete on Cluster, Delete on Topic)
+         Describe on Group, DescribeConfigs on Group, DescribeConfigs on Cluster, Delete on Cluster, Delete on Topic,
+         Write on Topic, AlterConfigs on Topic)
         [describe_controllers],
     DescribeProducers => records::describe_producers (Read on Topic),
     UnregisterBroker => node::unregister_broker (cluster Alter) [both],
@@ -194,6 +195,7 @@ static TABLE: &[ApiRow] = rows! {
     AlterShareGroupOffsets => share_groups::alter_share_group_offsets (Read on Group, Read on Topic),
     DeleteShareGroupOffsets => share_groups::delete_share_group_offsets (Delete on Group, Read on Topic),
     StreamsGroupTopologyDescriptionUpdate => streams::streams_group_topology_description_update (Read on Group),
+    UnregisterController => node::unregister_controller (cluster Alter) [both],
 };
 
 impl ApiRow {
@@ -286,10 +288,10 @@ fn run<Context: Send + Sync + 'static>(
     context: &Arc<Context>,
     request: ApiRequest,
 ) -> Handling {
-    let pool = &node.shared.budgets.responses;
-    let refused = match reservation::weigh(&node.shared.budgets, row.key, &request) {
+    let budgets = &node.shared.budgets;
+    let refused = match reservation::weigh(budgets, row.key, &request) {
         Ok(weight) => match row.refusal(node, &request) {
-            None => return reservation::start(pool, row.key, weight, handler, Arc::clone(context), request),
+            None => return reservation::start(budgets, row.key, weight, handler, Arc::clone(context), request),
             Some(refused) => refused,
         },
         Err(fault) => Err(fault),

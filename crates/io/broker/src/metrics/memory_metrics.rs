@@ -12,14 +12,20 @@ use replicas::{BrokerShared, MemoryPool};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// A pool is scarce if it was short in this many intervals in a row.
 const SCARCE_INTERVALS: u32 = 3;
-const NAMES: [&str; 3] = ["responses", "produce requests", "other requests"];
+const NAMES: [&str; 5] = [
+    "responses",
+    "produce requests",
+    "other requests",
+    "produce entries",
+    "fetch entries",
+];
 
 /// The metrics of the memory limit. Clones share them.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct MemoryMetrics {
     limit: Gauge,
     /// In the order of [`NAMES`].
-    pools: [PoolMetrics; 3],
+    pools: [PoolMetrics; NAMES.len()],
 }
 
 #[derive(Debug, Default, Clone)]
@@ -49,7 +55,13 @@ impl MemoryMetrics {
     /// Runs until the async runtime shuts down.
     pub(crate) async fn watch(mut self, shared: Arc<BrokerShared>) {
         let budgets = &shared.budgets;
-        let pools = [&budgets.responses, &budgets.produce_requests, &budgets.other_requests];
+        let pools = [
+            &budgets.responses,
+            &budgets.produce_requests,
+            &budgets.other_requests,
+            &budgets.produce_entries,
+            &budgets.fetch_entries,
+        ];
         loop {
             self.limit.set(budgets.limit.whole().limit_bytes().cast_signed());
             for ((name, metrics), pool) in NAMES.iter().zip(&mut self.pools).zip(pools) {

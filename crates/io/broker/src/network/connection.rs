@@ -7,7 +7,8 @@
 //!   for a client that doesn't read its responses.
 //! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. Otherwise it
 //!   could deadlock, because the budget is freed only when earlier requests finish. Produce frees it with its last append,
-//!   because the wait for followers needs no batch in memory. The requests of [`WAITING_FOR_OTHERS`] free it at once.
+//!   because the wait for followers needs no batch in memory. The requests of [`WAITING_FOR_OTHERS`] free it once
+//!   they are decoded.
 //! - CONN-5: no response shows an older state than the one before it. So a request is handled after all earlier ones were
 //!   answered, as in Kafka. Only those of [`STARTED_EARLY`] don't wait.
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
@@ -82,7 +83,7 @@ pub(super) struct Connection {
     metrics: Arc<BrokerMetrics>,
     client: Arc<ClientConnection>,
     client_id: Option<String>,
-    /// The memory of the Produce request whose batches aren't all appended yet. There is at most one (CONN-7).
+    /// The memory of the request that isn't decoded, or whose batches aren't all appended yet. There is at most one (CONN-7).
     unappended: Option<Reservation>,
     /// The SASL session, if the client has logged in with SASL.
     pub(super) session: Option<Box<Session>>,
@@ -276,10 +277,8 @@ impl Connection {
         let is_fetch = is(ApiKey::Fetch, &frame) || is(ApiKey::ShareFetch, &frame);
         let header = decode_header(&mut frame).map_err(|error| End::Fault(error.into()))?;
         self.remember(&header, &frame);
-        if is_produce {
+        if is_produce || WAITING_FOR_OTHERS.iter().any(|api| *api as i16 == header.api_key) {
             self.unappended = room.take();
-        } else if WAITING_FOR_OTHERS.iter().any(|api| *api as i16 == header.api_key) {
-            room = None;
         }
         let api = api_name(header.api_key);
         self.metrics.requests.get_or_create(&ApiLabels { api }).inc();
@@ -365,8 +364,12 @@ impl Connection {
         self.observe(&done.started);
         let ConnectionSettings { memory, max_idle, .. } = &self.settings;
         let room = self.client.response_room.lock().take();
-        let is_in_the_way =
-            || holds_requests && memory.produce_requests.waiting() + memory.other_requests.waiting() > 0;
+        let pools = [
+            &memory.produce_requests,
+            &memory.other_requests,
+            &memory.produce_entries,
+        ];
+        let is_in_the_way = || holds_requests && pools.iter().any(|pool| pool.waiting() > 0);
         match done.handled {
             Ok(None) => Ok(()),
             Ok(Some(frame)) => {

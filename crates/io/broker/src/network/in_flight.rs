@@ -216,10 +216,10 @@ impl InFlight {
         matches!(self.queue.front().map(|it| &it.progress), Some(Progress::Finished(_)))
     }
 
-    /// Whether a handler has a reservation.
+    /// Whether a handler has a reservation. Those that aren't polled keep the one for their elements.
     pub(super) fn holds_memory(&self) -> bool {
-        let mut others_than_produce = self.queue.iter().take(SHALLOW);
-        others_than_produce.any(|it| matches!(it.progress, Progress::Running { room: Some(_), .. }))
+        let has_room = |it: &Request| matches!(it.progress, Progress::Running { room: Some(_), .. });
+        self.len() > SHALLOW || self.queue.iter().any(has_room)
     }
 
     pub(super) fn len(&self) -> usize {

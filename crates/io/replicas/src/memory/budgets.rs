@@ -19,6 +19,10 @@ pub struct MemoryBudgets {
     pub produce_requests: Arc<MemoryPool>,
     /// For all other requests, so that they never wait behind records.
     pub other_requests: Arc<MemoryPool>,
+    /// For the decoded partitions of Produce requests, which may wait for followers.
+    pub produce_entries: Arc<MemoryPool>,
+    /// For the decoded partitions of fetches, which may wait for producers.
+    pub fetch_entries: Arc<MemoryPool>,
     /// For every decompression of a batch.
     pub decoders: Decoders,
 }
@@ -39,6 +43,8 @@ impl MemoryBudgets {
             responses: pool(MemoryShare::Responses),
             produce_requests: pool(MemoryShare::ProduceRequests),
             other_requests: pool(MemoryShare::OtherRequests),
+            produce_entries: pool(MemoryShare::Entries),
+            fetch_entries: pool(MemoryShare::Entries),
             decoders: Decoders::new(Arc::new(DecoderPool::new(limit))),
         }
     }

@@ -26,6 +26,8 @@ pub enum MemoryShare {
     ProduceRequests,
     /// All other requests, until they are answered.
     OtherRequests,
+    /// The decoded partitions of Produce requests, until they are answered. Fetches have a share of the same size.
+    Entries,
     /// What busy connections add to their receive buffers.
     ReceiveBuffers,
     /// What busy connections add to their send buffers.
@@ -87,7 +89,7 @@ impl MemoryConfig {
         let part = |divisor, most_mib: usize| self.part(divisor).min(most_mib << 20);
         match share {
             MemoryShare::Responses => part(8, 2048),
-            MemoryShare::ProduceRequests => part(16, 1024),
+            MemoryShare::ProduceRequests | MemoryShare::Entries => part(16, 1024),
             MemoryShare::OtherRequests | MemoryShare::FetchSessions | MemoryShare::Mirrors => part(64, 256),
             MemoryShare::ReceiveBuffers => part(16, 2048),
             MemoryShare::SendBuffers => part(32, 1024),

@@ -9,6 +9,7 @@ mod events;
 mod guard;
 mod login;
 mod proxy;
+mod received;
 mod responses;
 mod routes;
 #[cfg(test)]
@@ -22,7 +23,9 @@ mod site;
 mod start;
 mod submit;
 mod throttle;
+mod upkeep;
 mod visitor;
 
 pub use settings::{ANSWER_WITHIN, Access, ConsoleSettings, DEFAULT_PORT};
 pub use start::{Console, THREAD_NAME};
+pub(crate) use upkeep::joined_store;

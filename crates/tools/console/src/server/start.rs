@@ -2,17 +2,15 @@
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use config::security::TlsConfig;
 use http_server::{HttpListener, Reuse, SocketBudget};
 use tokio::runtime::{Builder, Runtime};
-use tokio::time::sleep;
 
 use super::routes;
 use super::settings::ConsoleSettings;
 use super::site::Site;
+use super::upkeep::keep_up;
 use crate::shares::SCANNERS;
 
 /// The name of all the console's threads. A node's panic hook spares them.
@@ -25,8 +23,6 @@ const BLOCKING_THREADS_MAX: usize = 2 * SCANNERS + 2;
 const SPARE_CONNECTIONS: usize = 8;
 /// The console gets one connection for this much of its memory. A tab's stream renders its page without a room.
 const CONNECTION_BYTES: usize = 256 << 10;
-/// How often expired sessions are dropped, and the certificate's file is checked for a new one.
-const UPKEEP_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A running console. Dropping it stops it.
 #[derive(Debug)]
@@ -49,9 +45,11 @@ impl Console {
     /// # Errors
     /// The settings are too open for the socket's address, or the certificate can't be used.
     pub fn start(socket: TcpListener, mut settings: ConsoleSettings) -> Result<Self> {
-        settings.connections_max = settings
-            .connections_max
-            .min(settings.memory.size_bytes() / CONNECTION_BYTES);
+        let memory = settings.memory.clone();
+        let fitting = move || memory.size_bytes() / CONNECTION_BYTES;
+        let budget = SocketBudget::within_memory(settings.connections_max, SPARE_CONNECTIONS, fitting.clone());
+        settings.connections_max = settings.connections_max.min(fitting());
+        settings.connection = super::received::counted(settings.connection, &settings.memory);
         let address = socket.local_addr()?;
         let tls = protection(address.ip(), &settings)?;
         if let Some(reason) = settings.missing_protection().filter(|_| !address.ip().is_loopback()) {
@@ -74,15 +72,14 @@ impl Console {
         let listener = HttpListener {
             name: "console",
             socket: tokio::net::TcpListener::from_std(socket)?,
-            budget: SocketBudget::new(settings.connections_max, SPARE_CONNECTIONS),
+            budget,
             tls: tls.clone(),
             reuse: Reuse::KeepAlive,
             memory: settings.memory.clone(),
         };
-        let certificate = tls.zip(settings.tls.clone());
         let site = Arc::new(Site::new(settings));
         console.link = link(address, &site);
-        handle.spawn(keep_up(Arc::clone(&site), certificate));
+        handle.spawn(keep_up(Arc::clone(&site), tls));
         handle.spawn(listener.serve(routes::router(site)));
         Ok(console)
     }
@@ -119,23 +116,5 @@ fn link(address: SocketAddr, site: &Site) -> String {
     match &site.token {
         Some(token) => format!("{scheme}://{host}/sign-in?token={}", token.expose()),
         None => format!("{scheme}://{host}"),
-    }
-}
-
-async fn keep_up(site: Arc<Site>, certificate: Option<(Arc<tls::Server>, TlsConfig)>) {
-    let mut last_error = None;
-    loop {
-        sleep(UPKEEP_INTERVAL).await;
-        site.sessions.expire();
-        let Some((server, config)) = certificate.clone() else {
-            continue;
-        };
-        let refreshed = tokio::task::spawn_blocking(move || server.refresh(&config)).await;
-        let error = refreshed.ok().and_then(Result::err).map(|error| error.to_string());
-        if let Some(error) = error.as_ref().filter(|_| error != last_error) {
-            let effect = "the old one stays in use";
-            tracing::warn!(%error, effect, "can't reload the console's certificate");
-        }
-        last_error = error;
     }
 }

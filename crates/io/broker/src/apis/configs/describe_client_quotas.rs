@@ -11,6 +11,7 @@ use wire::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, BrokerContext};
 
 const EXACT: i8 = 0;
@@ -20,13 +21,12 @@ const ANY: i8 = 2;
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = &request.header;
     let body: DescribeClientQuotasRequest = decode(header, request.body.clone())?;
-    let response = match entries(&broker.shared.image.load(), &body) {
-        Ok(entries) => DescribeClientQuotasResponse::default()
-            .with_error_message(None)
-            .with_entries(Some(entries)),
-        Err(refused) => return refuse(&request, &refused),
-    };
-    respond(header, &response)
+    if let Err(refused) = check(&body.components) {
+        return refuse(&request, &refused);
+    }
+    let image = broker.shared.image.load();
+    let response = DescribeClientQuotasResponse::default().with_error_message(None);
+    Listing::of(&broker, &request, entries(&image, &body))?.respond(|all| response.clone().with_entries(Some(all)))
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
@@ -38,12 +38,11 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     respond(&request.header, &response)
 }
 
-fn entries(image: &MetadataImage, body: &DescribeClientQuotasRequest) -> Result<Vec<EntryData>, ApiError> {
-    check(&body.components)?;
+fn entries(image: &MetadataImage, body: &DescribeClientQuotasRequest) -> impl Iterator<Item = EntryData> {
     let wanted = image
         .client_quotas()
         .filter(|(entity, _)| is_wanted(entity, &body.components, body.strict));
-    let entries = wanted.map(|(entity, limits)| {
+    wanted.map(|(entity, limits)| {
         let parts = entity.parts().map(|(kind, name)| {
             EntityData::default()
                 .with_entity_type(text(kind))
@@ -55,8 +54,7 @@ fn entries(image: &MetadataImage, body: &DescribeClientQuotasRequest) -> Result<
         EntryData::default()
             .with_entity(parts.collect())
             .with_values(values.collect())
-    });
-    Ok(entries.collect())
+    })
 }
 
 /// Validates the components of the request's filter by Kafka's rules.

@@ -12,9 +12,11 @@ use metadata::proto::ConfigResourceType;
 use types::ErrorCode;
 use wire::messages::list_config_resources_response::ConfigResource;
 use wire::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
+use wire::protocol::StrBytes;
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// Kafka's code for the topic resource type.
@@ -29,24 +31,23 @@ const ALL: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 const FIRST_VERSION_WITH_TYPES: i16 = 1;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
-    let body: ListConfigResourcesRequest = decode(&header, request.body)?;
+    let header = &request.header;
+    let body: ListConfigResourcesRequest = decode(header, request.body.clone())?;
     let supported = match header.api_version {
         FIRST_VERSION_WITH_TYPES.. => ALL.as_slice(),
         _ => &[CLIENT_METRICS],
     };
     let response = ListConfigResourcesResponse::default();
-    let response = match wanted(&body.resource_types, supported) {
-        Some(types) => {
-            let image = broker.shared.image.load();
-            let resources = types
-                .into_iter()
-                .flat_map(|resource_type| names(&image, &request.client.listener, resource_type));
-            response.with_config_resources(resources.collect())
-        }
-        None => response.with_error_code(ErrorCode::UnsupportedVersion.code()),
+    let Some(types) = wanted(&body.resource_types, supported) else {
+        return respond(header, &response.with_error_code(ErrorCode::UnsupportedVersion.code()));
     };
-    respond(&header, &response)
+    let image = broker.shared.image.load();
+    let resources = types.into_iter().flat_map(|resource_type| {
+        let resource = ConfigResource::default().with_resource_type(resource_type);
+        names(&image, &request.client.listener, resource_type)
+            .map(move |name| resource.clone().with_resource_name(name))
+    });
+    Listing::of(&broker, &request, resources)?.respond(|all| response.clone().with_config_resources(all))
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
@@ -63,28 +64,23 @@ fn wanted(asked: &[i8], supported: &[i8]) -> Option<BTreeSet<i8>> {
     all_known.then(|| asked.iter().copied().collect())
 }
 
-fn names(image: &MetadataImage, listener: &str, resource_type: i8) -> Vec<ConfigResource> {
-    let resource = |name: &str| {
-        ConfigResource::default()
-            .with_resource_type(resource_type)
-            .with_resource_name(text(name))
-    };
-    let configured = |wanted: ConfigResourceType| {
-        let configs = image.configs().filter(|(_, configs)| !configs.is_empty());
-        let wanted = configs.filter(|(configured, _)| configured.resource_type() == wanted);
-        wanted.map(|(configured, _)| resource(&configured.name())).collect()
-    };
-    match resource_type {
-        TOPIC => image.topics().map(|topic| resource(topic.name.as_str())).collect(),
-        BROKER | BROKER_LOGGER => {
-            let brokers = image.brokers().filter(|broker| !broker.fenced);
-            let reachable = brokers.filter(|broker| broker.listener(listener).is_some());
-            reachable.map(|broker| resource(&broker.id.to_string())).collect()
-        }
-        CLIENT_METRICS => configured(ConfigResourceType::ClientMetrics),
-        GROUP => configured(ConfigResourceType::Group),
-        _ => Vec::new(),
+fn names<'a>(
+    image: &'a MetadataImage,
+    listener: &'a str,
+    resource_type: i8,
+) -> Box<dyn Iterator<Item = StrBytes> + 'a> {
+    if resource_type == TOPIC {
+        return Box::new(image.topics().map(|topic| text(topic.name.as_str())));
     }
+    if matches!(resource_type, BROKER | BROKER_LOGGER) {
+        let reachable = image
+            .brokers()
+            .filter(|broker| !broker.fenced && broker.listener(listener).is_some());
+        return Box::new(reachable.map(|broker| text(&broker.id.to_string())));
+    }
+    let configs = image.configs().filter(|(_, configs)| !configs.is_empty());
+    let wanted = configs.filter(move |(configured, _)| configured.resource_type() as i8 == resource_type);
+    Box::new(wanted.map(|(configured, _)| text(&configured.name())))
 }
 
 #[cfg(test)]

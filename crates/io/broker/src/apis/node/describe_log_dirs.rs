@@ -17,14 +17,23 @@ use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG};
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
+use crate::apis::listing::may_keep;
 use crate::apis::security::describe_user_scram_credentials::missing_own_users;
 use crate::clients::scarce_resources;
 use crate::context::{ApiRequest, BrokerContext};
 use crate::scrape::blocked_queues;
 
+/// The memory of one replica while a response is built, with its share of the topics.
+const REPLICA_BYTES: usize = 128;
+
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let body: DescribeLogDirsRequest = decode(&header, request.body)?;
+    // Partitions that the request names are counted with its elements.
+    let replicas = broker.shared.image.load().replicas_on(broker.shared.local);
+    if body.topics.is_none() && !may_keep(&broker, &request.room, replicas * REPLICA_BYTES)? {
+        return Ok(None);
+    }
     let wanted = RequestedPartitions::new(body.topics);
     let results = (0..broker.replicas.logs().directory_count()).map(|at| directory(&broker, at, &wanted));
     let mut response = DescribeLogDirsResponse::default().with_results(results.collect());

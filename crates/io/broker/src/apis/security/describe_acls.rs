@@ -10,6 +10,7 @@ use wire::messages::{DescribeAclsRequest, DescribeAclsResponse};
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, NodeContext};
 
 pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
@@ -36,8 +37,8 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
             && left.resource_type == right.resource_type
             && left.pattern_type == right.pattern_type
     });
-    let response = DescribeAclsResponse::default().with_resources(resources.map(to_response).collect());
-    respond(&request.header, &response)
+    Listing::of(&node, &request, resources.map(to_response))?
+        .respond(|all| DescribeAclsResponse::default().with_resources(all))
 }
 
 fn to_response(of_pattern: &[&Acl]) -> DescribeAclsResource {

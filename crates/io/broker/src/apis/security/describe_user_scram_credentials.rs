@@ -14,6 +14,7 @@ use wire::messages::{DescribeUserScramCredentialsRequest, DescribeUserScramCrede
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -35,8 +36,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         }
         result
     });
-    let response = DescribeUserScramCredentialsResponse::default().with_results(results.collect());
-    respond(&request.header, &response)
+    Listing::of(&broker, &request, results)?
+        .respond(|all| DescribeUserScramCredentialsResponse::default().with_results(all))
 }
 
 /// The codes of the mechanisms with which this node logs in to brokers or controllers as the user `name`.

@@ -14,15 +14,16 @@ use wire::messages::{BrokerId, DescribeTopicPartitionsRequest, DescribeTopicPart
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name, wire_topic};
 use crate::apis::is_internal;
+use crate::apis::listing::Listing;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// Configuration key for the maximum number of partitions in a response.
 const PARTITIONS_MAX: &str = "max.request.partition.size.limit";
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
+    let header = &request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
-    let body: DescribeTopicPartitionsRequest = decode(&header, request.body)?;
+    let body: DescribeTopicPartitionsRequest = decode(header, request.body.clone())?;
     let image = broker.shared.image.load();
     let mut names: BTreeSet<TopicName> = if body.topics.is_empty() {
         image.topics().map(|topic| topic.name.clone()).collect()
@@ -45,7 +46,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if let Some(cursor) = &body.cursor {
         let at = topic_name(&cursor.topic_name);
         if cursor.partition_index < 0 || (!body.topics.is_empty() && !names.contains(&at) && !denied.contains(&at)) {
-            return respond(&header, &refused(&body));
+            return respond(header, &refused(&body));
         }
         // The cursor's topic may have been deleted. Topics are sorted, so its name still marks the position.
         names = names.split_off(&at);
@@ -67,15 +68,13 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let operations = access.authorized_operations(Resource::topic(&name.0));
         topic.with_topic_authorized_operations(operations)
     });
-    let mut topics: Vec<_> = topics.collect();
     // As in Kafka, topics that the client may not describe come last. If the request is for all topics, they are
     // omitted.
     let denied = denied.iter().filter(|_| !body.topics.is_empty());
-    topics.extend(denied.map(|name| failed(wire_topic(name), ErrorCode::TopicAuthorizationFailed)));
-    let response = DescribeTopicPartitionsResponse::default()
-        .with_topics(topics)
-        .with_next_cursor(page.next);
-    respond(&header, &response)
+    let denied = denied.map(|name| failed(wire_topic(name), ErrorCode::TopicAuthorizationFailed));
+    let topics = Listing::of(&broker, &request, topics.chain(denied))?;
+    let response = DescribeTopicPartitionsResponse::default().with_next_cursor(page.next);
+    topics.respond(|all| response.clone().with_topics(all))
 }
 
 /// The response to a request with an invalid cursor: INVALID_REQUEST for every requested topic.

@@ -35,6 +35,7 @@ impl FetcherShared {
             header: Some(self.identity.header(self.shared.broker_epoch())),
             lane: lane.into(),
             largest_pushes_bytes: PUSHES_BYTES as u64,
+            window_bytes: self.shared.replication_window() as u64,
         });
         send(&link.tx, hello).await.ok()?;
         let reply = timeout(deadline, link.rx.recv()).await.ok()?;

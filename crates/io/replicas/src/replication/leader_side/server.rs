@@ -74,7 +74,13 @@ impl ReplicationService for ReplicationServer {
             broker_epoch: BrokerEpoch(header.broker_epoch),
             tail_lane: hello.lane() == Lane::Tail,
         };
-        let window = self.replicas.shared().replication_window();
+        // Old records wait in the follower's memory (REPL-8), of which it may have less than this broker.
+        let offered = usize::try_from(hello.window_bytes).ok().filter(|bytes| *bytes > 0);
+        let window = self
+            .replicas
+            .shared()
+            .replication_window()
+            .min(offered.unwrap_or(usize::MAX));
         let stream = Arc::new(FollowerStream::new(peer.replica, window));
         let accepted = ReplicationAccepted {
             broker_epoch: self.replicas.shared().broker_epoch().0,
