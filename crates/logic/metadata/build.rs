@@ -17,6 +17,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "balance.proto",
         "balancer.proto",
         "bucket.proto",
+        "dry_run.proto",
         "events.proto",
         "group_activity.proto",
         "saved_offsets.proto",

@@ -95,12 +95,20 @@ pub const SCHEMA_REGISTRY_TAG: i32 = 10_290;
 /// `EventsReply`.
 pub const EVENTS_TAG: i32 = 10_320;
 
+/// In a DescribeConfigs request, this tag asks which values don't apply as they are shown. In the response, each such entry
+/// has the tag, and its value is the reason in UTF-8.
+pub const CAVEAT_TAG: i32 = 10_710;
+
 /// In a topic of an OffsetCommit or AlterShareGroupOffsets request: the id that the topic must have.
 pub const EXPECTED_TOPIC_TAG: i32 = 10_420;
 
 /// In a DescribeCluster request, this tag has a `UsageCall` of `proto/usage.proto`. In the response, its value is the
 /// `UsageReply`.
 pub const USAGE_TAG: i32 = 10_440;
+
+/// In a DescribeCluster request, this tag has a `DryRunCall` of `proto/dry_run.proto`. In the response, its value is the
+/// `DryRunReply`.
+pub const DRY_RUN_TAG: i32 = 10_660;
 
 /// An administration call that travels in a tagged field. Its handler is in the broker's `apis/own_calls`.
 pub trait OwnCall {
@@ -152,6 +160,7 @@ own_calls! {
     EVENTS_TAG in DescribeClusterRequest: EventsCall => EventsReply,
     MISFITS_TAG in DescribeClusterRequest: MisfitsCall => MisfitsReply,
     USAGE_TAG in DescribeClusterRequest: UsageCall => UsageReply,
+    DRY_RUN_TAG in DescribeClusterRequest: DryRunCall => DryRunReply,
 }
 
 #[cfg(test)]

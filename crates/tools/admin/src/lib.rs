@@ -8,6 +8,7 @@
 //! * `schemas`: the client of a schema registry, and records as JSON.
 //! * `internal_records`, `json_text`: the records of internal topics, as JSON with ordered fields.
 //! * `one_record`: writes one record without librdkafka. `key_places`: the partitions that have a key.
+//! * `dry_run`: what a change would do, by the cluster's own rules.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `share_consumer`: a member of a share group.
 //! * `connection_sources`, `command_config`, `client_properties`, `text_files`: a connection's settings and their files.
@@ -31,6 +32,7 @@ pub mod configs;
 pub mod connection;
 mod connection_sources;
 pub mod controllers;
+pub mod dry_run;
 pub mod error_advice;
 pub mod explain;
 pub mod groups;

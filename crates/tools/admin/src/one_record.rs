@@ -2,10 +2,13 @@
 
 use anyhow::{Context as _, Error, Result};
 use client::{PRODUCE_WITH_NAMES, produce_request, produced_in};
+use metadata::proto::DryAppend;
+use metadata::proto::dry_run_call::Change;
 use records::{BatchBuilder, Compression, NewRecord};
 use types::ErrorCode;
 
 use crate::brokers::Brokers;
+use crate::dry_run;
 use crate::error_advice::refusal;
 use crate::groups::TopicPartition;
 use crate::partitions::leaders;
@@ -40,9 +43,7 @@ pub async fn write_record(
     let (topic, partition) = place;
     let batch = BatchBuilder::new().compression(compression).with(record).finish()?;
     let request = produce_request(topic, *partition, batch, timeout_ms);
-    let leader = leaders(&brokers.refresh(Some(&[topic.as_str()])).await?).remove(place);
-    let leader = leader.filter(|leader| *leader >= 0);
-    let leader = leader.with_context(|| format!("partition {partition} of {topic} has no leader"))?;
+    let leader = leader_of(brokers, place).await?;
     // Connect first, because only a failure after this leaves the result open.
     brokers.ranges(leader).await?;
     let response = match brokers.call_up_to(leader, &request, PRODUCE_WITH_NAMES).await {
@@ -58,4 +59,27 @@ pub async fn write_record(
         Some(error) if UNDECIDED.contains(&ErrorCode::from_code(result.error_code)) => Ok(Written::Unknown(error)),
         Some(error) => Err(error),
     }
+}
+
+/// Fails if the leader would refuse the record now. Returns whether the leader has checked it.
+pub async fn try_record(
+    brokers: &mut Brokers,
+    place: &TopicPartition,
+    record: NewRecord,
+    compression: Compression,
+) -> Result<bool> {
+    let (topic, partition) = (&place.0, place.1);
+    let batch = BatchBuilder::new().compression(compression).with(record).finish()?;
+    let (what, leader) = (format!("writing to topic {topic}"), leader_of(brokers, place).await?);
+    let change = Change::Append(DryAppend { partition, batch });
+    Ok(dry_run::ask(brokers, Some(leader), &what, topic, change)
+        .await?
+        .is_some())
+}
+
+async fn leader_of(brokers: &mut Brokers, place: &TopicPartition) -> Result<i32> {
+    let (topic, partition) = place;
+    let leader = leaders(&brokers.refresh(Some(&[topic.as_str()])).await?).remove(place);
+    let leader = leader.filter(|leader| *leader >= 0);
+    leader.with_context(|| format!("partition {partition} of {topic} has no leader"))
 }

@@ -31,10 +31,6 @@ use crate::metadata::stored_configs::warn_of_ignored;
 use crate::partition::{Partition, PartitionSettings, resolve};
 use crate::replication::{ReplicaFetchers, Throttles};
 
-/// An active segment of the offsets topic is rolled at this size, so that it can be compacted. With Kafka's default of
-/// 100 MiB, the topic's fifty partitions would occupy gigabytes, and a new coordinator would load them slowly.
-const OFFSETS_ROLL_BYTES: u64 = 16 << 20;
-
 /// All replicas on this broker.
 #[derive(Debug)]
 pub struct ReplicaManager {
@@ -214,15 +210,25 @@ impl ReplicaManager {
     /// A topic's settings on this broker.
     #[must_use]
     pub fn settings(&self, image: &MetadataImage, topic: &TopicName) -> PartitionSettings {
+        self.settings_with(image, topic, image.topic_config(topic))
+    }
+
+    /// The settings that a topic would have with `own` as its own configuration.
+    pub fn settings_with(
+        &self,
+        image: &MetadataImage,
+        topic: &TopicName,
+        own: &metadata::ConfigMap,
+    ) -> PartitionSettings {
         let defaults = self.configs(image);
-        let mut settings = resolve(image.topic_config(topic), &defaults);
+        let mut settings = resolve(own, &defaults);
         let log = Arc::make_mut(&mut settings.log);
         log.retention_grace_ms =
             config::changelog_grace_ms(topic.as_str(), log.retention_ms, &defaults).or(log.retention_grace_ms);
         if topic.as_str() == OFFSETS_TOPIC
             && let Some(compaction) = &mut log.compaction
         {
-            compaction.roll_bytes = Some(OFFSETS_ROLL_BYTES);
+            compaction.roll_bytes = Some(config::OFFSETS_ROLL_BYTES);
         }
         if topic.as_str() == SHARE_STATE_TOPIC {
             // Only the coordinator knows which of its records are obsolete. Compaction would drop updates, and an

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use metadata::proto::TierMark;
+use metadata::proto::{RetainedOffsets, TierMark};
 use storage::{LogError, Retention};
 use tier::proto::Manifest;
 use tier::replica::{drop_limit, droppable_end};
@@ -100,6 +100,21 @@ impl Partition {
         Ok(wanted
             .map_or(retained, |(_, wanted)| wanted.max(retained))
             .min(state.high_watermark()))
+    }
+
+    /// What retention with these limits would leave now. `None` if that depends on the bucket's manifest, or after a
+    /// disk error.
+    pub fn retained_with(&self, limits: Retention) -> Option<RetainedOffsets> {
+        let expired = self.expired_end(limits).ok()?;
+        let state = self.lock();
+        let start = state.log_start();
+        state.remote().is_none().then(|| RetainedOffsets {
+            partition: self.id.partition.0,
+            start_offset: start.0,
+            end_offset: state.high_watermark().0,
+            // MIR-9
+            retained_from: if state.is_mirrored() { start.0 } else { expired.0 },
+        })
     }
 
     /// The offset after the local segments that exceed `limits`.

@@ -62,7 +62,9 @@ pub use partitions::alter_partition::{AlterPartitionError, alter_partition};
 pub use partitions::alter_partition_reassignments::{ReassignmentError, alter_partition_reassignments};
 pub use partitions::change_report::{ChangeKind, ChangeReport};
 pub use partitions::elect_last_known::{elect_last_known, has_enough_reports, is_waiting_for_reports};
-pub use partitions::elect_leaders::{ElectLeadersError, awaiting_unclean_election, elect_leaders, leaderless_of};
+pub use partitions::elect_leaders::{
+    ElectLeadersError, awaiting_unclean_election, can_elect_preferred, elect_leaders, leaderless_of,
+};
 pub use partitions::log_comparison::REPORTED_EPOCHS;
 pub use partitions::rebalance_leaders::rebalance_leaders;
 pub use partitions::store_deletions::must_store_deletion;
@@ -71,7 +73,7 @@ pub use requests::{Sender, decide_one, sender};
 pub use topics::create_partitions::{CreatePartitionsError, create_partitions};
 pub use topics::create_topics::{CreateTopicError, create_topics};
 pub use topics::default_replicas::can_grow_topics;
-pub use topics::delete_topics::{DeleteTopicError, delete_topics};
+pub use topics::delete_topics::{DeleteTopicError, ONLY_COMPACTED, check_deletable, delete_topics};
 pub use topics::kept_topics::expire_kept_topics;
 pub use topics::letter_case::ignores_case_feature;
 pub use topics::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp, Unmetered};

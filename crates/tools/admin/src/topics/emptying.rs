@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, anyhow, bail, ensure};
+use metadata::control::ONLY_COMPACTED;
+use metadata::proto::dry_run_call::Change;
 use serde::Serialize;
 use types::ErrorCode;
 
 use super::configs::configs_request;
 use super::{TopicDescription, delete_records};
 use crate::brokers::Brokers;
+use crate::dry_run;
 use crate::error_advice::refusal;
 use crate::groups::{EARLIEST, LATEST, TopicPartition, offsets_at};
 use crate::partitions::leaders;
@@ -18,7 +21,8 @@ use crate::words::join_ids;
 #[derive(Debug)]
 pub struct Emptying {
     topic: String,
-    ends: BTreeMap<TopicPartition, i64>,
+    /// The offsets below which the records are deleted.
+    pub ends: BTreeMap<TopicPartition, i64>,
     /// The number of records at most. Markers and compacted records also have offsets.
     pub records: i64,
 }
@@ -37,12 +41,14 @@ impl Emptying {
     /// Finds the ends of one partition, or of all. It refuses if a partition can't be emptied now.
     pub async fn plan(brokers: &mut Brokers, topic: &TopicDescription, only: Option<i32>) -> Result<Self> {
         let name = topic.topic.as_str();
-        ensure!(!topic.internal, "{name} is an internal topic, which can't be emptied");
-        ensure!(
-            !is_only_compacted(brokers, topic).await?,
-            "topic {name} is compacted, so brokers refuse to delete its records. Set cleanup.policy=compact,delete \
-             with retention.ms=-1 and retention.bytes=-1, empty it, and set them back"
-        );
+        let what = format!("emptying topic {name}");
+        if dry_run::ask(brokers, None, &what, name, Change::DeleteRecords(true))
+            .await?
+            .is_none()
+        {
+            ensure!(!topic.internal, "{name} is an internal topic, which can't be emptied");
+            ensure!(!is_only_compacted(brokers, topic).await?, "{}", ONLY_COMPACTED);
+        }
         let mut leaders = leaders(&brokers.refresh(Some(&[name])).await?);
         ensure!(!leaders.is_empty(), "there is no topic {name}");
         if let Some(only) = only {

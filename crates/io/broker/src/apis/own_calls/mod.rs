@@ -2,6 +2,7 @@
 
 pub(super) mod activity_call;
 pub(super) mod balance_call;
+pub(super) mod dry_run_call;
 pub(super) mod events_call;
 pub(super) mod kept_call;
 pub(super) mod make_point;

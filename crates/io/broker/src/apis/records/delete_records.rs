@@ -9,10 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Operation, Resource};
+use metadata::TopicImage;
+use metadata::control::ONLY_COMPACTED;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{StoreDeletionsRequest, UnconfirmedDeletion};
-use metadata::schemas::is_registrys;
+use metadata::schemas::{PROTECTED, is_registrys};
 use replicas::{DeleteRecordsError, KafkaError, Partition};
 use tokio::time::Instant;
 use types::{ErrorCode, Offset, PartitionIndex, TopicName};
@@ -22,6 +24,7 @@ use wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
 use crate::apis::access::RequestAccess;
 use crate::apis::client_changes::ClientChanges;
+use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, timeout, topic_name};
 use crate::apis::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
@@ -190,6 +193,23 @@ fn allowed(broker: &BrokerContext, topic: &TopicName) -> Result<(), ErrorCode> {
     } else {
         Err(ErrorCode::PolicyViolation)
     }
+}
+
+/// Refuses a topic whose records the request wouldn't delete. The caller has checked the permission.
+pub(in crate::apis) fn dry_run(broker: &BrokerContext, topic: &TopicImage) -> Result<(), ApiError> {
+    let image = broker.shared.image.load();
+    if image.is_mirrored(topic.id) {
+        return Err(ApiError::new(
+            DeleteRecordsError::Mirrored.code(),
+            DeleteRecordsError::Mirrored.to_string(),
+        ));
+    }
+    let why = match topic.name.as_str() {
+        name if is_internal(name) => "an internal topic can't be emptied",
+        name if is_registrys(&image, name) => PROTECTED,
+        _ => ONLY_COMPACTED,
+    };
+    allowed(broker, &topic.name).map_err(|code| ApiError::new(code, why))
 }
 
 /// Deletes the records at the leader. Returns the log start offset that the followers must reach.

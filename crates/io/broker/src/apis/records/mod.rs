@@ -20,6 +20,7 @@ pub(super) mod offset_for_leader_epoch;
 pub(super) mod produce;
 mod produce_checks;
 mod produce_delay;
+pub(super) mod produce_dry_run;
 mod produce_failure;
 mod produce_in_transaction;
 mod produce_outcome;

@@ -190,6 +190,17 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response.with_node_endpoints(endpoints.collect()))
 }
 
+/// Refuses a topic that only brokers write to.
+pub(super) fn check_writable(topic: &TopicImage) -> Result<(), Failure> {
+    if is_internal(topic.name.as_str()) {
+        return Err(Failure::new(
+            ErrorCode::InvalidTopicException,
+            "cannot append to an internal topic",
+        ));
+    }
+    Ok(())
+}
+
 /// Upper limit for a Produce request's timeout, so that a waiting request can't hold its memory for longer.
 const WAIT_MAX: Duration = Duration::from_secs(15 * 60);
 
@@ -280,12 +291,7 @@ impl BatchAppender<'_> {
                 Failure::new(ErrorCode::UnknownTopicOrPartition, "no such topic")
             }
         })?;
-        if is_internal(topic.name.as_str()) {
-            return Err(Failure::new(
-                ErrorCode::InvalidTopicException,
-                "cannot append to an internal topic",
-            ));
-        }
+        check_writable(topic)?;
         Ok(topic)
     }
 

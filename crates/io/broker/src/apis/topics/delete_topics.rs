@@ -6,6 +6,7 @@ use std::sync::Arc;
 use access::{Operation, Resource, ResourceType};
 use bytes::Bytes;
 use metadata::MetadataImage;
+use metadata::control::check_deletable;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{self, DeleteTopicItem};
@@ -67,6 +68,22 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut seen = HashSet::new();
     results.retain(|result| seen.insert((result.name.clone(), result.topic_id, result.error_code)));
     respond(header, &response.with_responses(results))
+}
+
+/// Refuses a topic that the request wouldn't delete.
+pub(in crate::apis) fn dry_run(broker: &BrokerContext, access: &RequestAccess<'_>, name: &str) -> Result<(), ApiError> {
+    if !broker.config.topics.delete_topic_enable {
+        return Err(ApiError::new(
+            ErrorCode::TopicDeletionDisabled,
+            "Topic deletion is disabled.",
+        ));
+    }
+    let image = broker.shared.image.load();
+    let topic = DeleteTopicState::default().with_name(Some(TopicName(text(name))));
+    if let Some(refusal) = denial(&image, access, &topic) {
+        return Err(ApiError::new(ErrorCode::from_code(refusal.error_code), ""));
+    }
+    check_deletable(&image, name).map_err(|error| ApiError::new(error.code(), error.to_string()))
 }
 
 /// Returns the entries to send to the controller, and the error results of the other entries.

@@ -59,7 +59,7 @@ pub fn elect_leaders(
         let decided = match id_of(image, &name, partition) {
             None => Err(ElectLeadersError::UnknownPartition),
             Some(id) if !seen.insert(id) => Err(ElectLeadersError::ElectionNotNeeded),
-            Some(id) => elect(image, id, request.unclean, log_ends.get(&id).copied(), context),
+            Some(id) => elect(image, id, request.unclean, log_ends.get(&id).copied(), context.defaults),
         };
         if request.all && decided.as_ref().err() == Some(&ElectLeadersError::ElectionNotNeeded) {
             continue;
@@ -106,7 +106,7 @@ pub(in crate::control) fn elect_uncleanly(
             .as_ref()
             .and_then(|id| TopicIdPartition::try_from(id).ok())
             && awaits_unclean_election(image, id, context.defaults)
-            && let Ok(record) = elect(image, id, true, Some(item), context)
+            && let Ok(record) = elect(image, id, true, Some(item), context.defaults)
         {
             decision.records.push(record);
             decision.response.elected.push(id.into());
@@ -125,6 +125,12 @@ pub fn leaderless_of(image: &MetadataImage, request: &ElectLeadersRequest) -> Ve
     let ids = named.filter_map(|(name, partition)| id_of(image, &name, partition));
     ids.filter(|id| image.partition(*id).is_some_and(|it| it.leader.is_none()))
         .collect()
+}
+
+/// Whether an election would make the preferred replica the partition's new leader.
+#[must_use]
+pub fn can_elect_preferred(image: &MetadataImage, id: TopicIdPartition) -> bool {
+    elect(image, id, false, None, &ControlDefaults::default()).is_ok()
 }
 
 fn id_of(image: &MetadataImage, name: &str, partition: PartitionIndex) -> Option<TopicIdPartition> {
@@ -155,10 +161,10 @@ fn elect(
     id: TopicIdPartition,
     unclean: bool,
     logs: Option<&LastKnownItem>,
-    context: &ControlContext<'_>,
+    defaults: &ControlDefaults,
 ) -> Result<MetadataRecord, ElectLeadersError> {
-    let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)
-        .ok_or(ElectLeadersError::UnknownPartition)?;
+    let builder =
+        PartitionChangeBuilder::new(Liveness::of(image), id, defaults).ok_or(ElectLeadersError::UnknownPartition)?;
     let partition = builder.partition();
     let (has_it, unavailable) = if unclean {
         (

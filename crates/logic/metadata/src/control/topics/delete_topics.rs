@@ -14,6 +14,10 @@ use crate::proto::{DeleteTopicItem, DeleteTopicResult, DeleteTopicsRequest, Dele
 use crate::record::{uuid_bytes, uuid_from};
 use crate::schemas::{PROTECTED, is_registrys};
 
+/// Why DeleteRecords refuses a topic whose `cleanup.policy` is only `compact`.
+pub const ONLY_COMPACTED: &str = "the topic is compacted, so brokers refuse to delete its records. Set \
+    cleanup.policy=compact,delete with retention.ms=-1 and retention.bytes=-1, empty it, and set them back";
+
 /// Why a topic isn't deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum DeleteTopicError {
@@ -60,12 +64,7 @@ pub fn delete_topics(
                 let message = "The provided topic name maps to an ID that was already supplied.";
                 return Err(DeleteTopicError::Invalid(message));
             }
-            if is_registrys(image, topic.name.as_str()) {
-                return Err(DeleteTopicError::Registry);
-            }
-            if is_coordinator_topic(topic.name.as_str()) {
-                return Err(DeleteTopicError::Coordinators);
-            }
+            check_deletable(image, topic.name.as_str())?;
             context.charge(image, usize::try_from(topic.partition_count()).unwrap_or(0))?;
             Ok(())
         });
@@ -93,6 +92,20 @@ pub fn delete_topics(
         records,
         response: DeleteTopicsResponse { topics },
     }
+}
+
+/// Refuses the topics that DeleteTopics never deletes.
+///
+/// # Errors
+/// The topic is the registry's or a coordinator's.
+pub fn check_deletable(image: &MetadataImage, name: &str) -> Result<(), DeleteTopicError> {
+    if is_registrys(image, name) {
+        return Err(DeleteTopicError::Registry);
+    }
+    if is_coordinator_topic(name) {
+        return Err(DeleteTopicError::Coordinators);
+    }
+    Ok(())
 }
 
 fn find<'a>(image: &'a MetadataImage, item: &DeleteTopicItem) -> Result<&'a TopicImage, DeleteTopicError> {

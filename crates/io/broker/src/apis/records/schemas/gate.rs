@@ -61,15 +61,11 @@ impl SchemaGate<'_> {
         acks: Acks,
     ) -> Option<Result<Taken, Failure>> {
         let (topic, partition, batch) = (target.name.topic.as_str(), &target.partition, &checked.batch);
-        if self.is_protected(topic) && !self.broker.registry.admits_client(&batch.bytes).await {
-            return Some(Err(Failure::new(ErrorCode::PolicyViolation, PROTECTED)));
+        if let Err(failure) = self.protect(topic, batch).await {
+            return Some(Err(failure));
         }
         let check = checked.schemas.as_deref()?;
-        let mut inspection = self.inspect(topic, batch, check, &BTreeSet::new()).await?;
-        if !inspection.strangers.is_empty() {
-            let strangers = std::mem::take(&mut inspection.strangers);
-            inspection = self.inspect(topic, batch, check, &strangers).await?;
-        }
+        let inspection = self.judge(topic, batch, check).await?;
         let (first, misfits) = (inspection.faults.first()?, &self.broker.apis.misfits);
         if check.named.settings.only_warns {
             misfits.report(self, target, &inspection, false);
@@ -99,6 +95,34 @@ impl SchemaGate<'_> {
             }
             Err(other) => Err(other.into()),
         })
+    }
+
+    /// Refuses what [`Self::hold`] would, and reports no misfit.
+    pub(in crate::apis::records) async fn dry_run(&mut self, topic: &str, checked: &Checked) -> Result<(), Failure> {
+        self.protect(topic, &checked.batch).await?;
+        if let Some(check) = checked.schemas.as_deref().filter(|it| !it.named.settings.only_warns)
+            && let Some(inspection) = self.judge(topic, &checked.batch, check).await
+            && let Some(first) = inspection.faults.first()
+        {
+            return Err(Failure::new(ErrorCode::InvalidRecord, &first.text));
+        }
+        Ok(())
+    }
+
+    async fn protect(&self, topic: &str, batch: &Batch) -> Result<(), Failure> {
+        if self.is_protected(topic) && !self.broker.registry.admits_client(&batch.bytes).await {
+            return Err(Failure::new(ErrorCode::PolicyViolation, PROTECTED));
+        }
+        Ok(())
+    }
+
+    /// Inspects the batch, and once more with new answers for the ids that weren't versions of their subject.
+    async fn judge(&mut self, topic: &str, batch: &Batch, check: &SchemaCheck) -> Option<Inspection> {
+        let inspection = self.inspect(topic, batch, check, &BTreeSet::new()).await?;
+        if inspection.strangers.is_empty() {
+            return Some(inspection);
+        }
+        self.inspect(topic, batch, check, &inspection.strangers).await
     }
 
     #[inline]
