@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import kafkajs from "kafkajs";
+import { klamm } from "../lib/processes.js";
 import { records, search, see } from "../lib/stage.js";
 
 /** Markup that would open an alert if it became an element. An alert fails the story. */
@@ -74,7 +75,8 @@ export default [
       await producer.disconnect();
       await cluster.run(["group", "reset-offsets", MARKUP, "--topic", "story.markup", "--to-earliest", "--execute"]);
       await cluster.run(["user", "create", MARKUP], "a password\n");
-      await cluster.run(["acl", "allow", MARKUP, "read", "--topic", MARKUP]);
+      const acl = ["--add", "--allow-principal", `User:${MARKUP}`, "--operation", "Read", "--topic", MARKUP];
+      await klamm(["kafka-acls", "--bootstrap-server", cluster.bootstrap, ...acl]);
 
       const name = encodeURIComponent(MARKUP);
       const topic = "/topic?name=story.markup";

@@ -7,7 +7,7 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{FoundOffsets, TopicPartition, current_leaders, offsets_at};
 use anyhow::{Result, ensure};
-use terminal::point_in_time::{SMALL_NUMBERS_END, parse_time};
+use terminal::point_in_time::{SMALL_NUMBERS_END, parse_start, parse_time};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RecordTime {
@@ -24,6 +24,15 @@ impl RecordTime {
             (Err(why), Ok(ms @ 1..SMALL_NUMBERS_END)) => Ok(Self { ms, doubt: Some(why) }),
             (Err(why), _) => Err(why),
         }
+    }
+
+    /// Like [`Self::parse`], for the start of a range.
+    pub(crate) fn parse_start(text: &str) -> Result<Self, String> {
+        let time = Self::parse(text)?;
+        if time.doubt.is_none() {
+            parse_start(text)?;
+        }
+        Ok(time)
     }
 
     /// Refuses a small number, unless these partitions are empty or one begins with such a timestamp.

@@ -2,23 +2,30 @@
 
 use std::time::{Duration, Instant};
 
-/// Parses a duration such as `500ms`, `90s`, `10m`, `2h`, `7d` or `2w`. A number without a unit means seconds.
+/// Parses a duration such as `500ms`, `90s`, `30 min`, `2 h 5 min`, `7 days` or `2w`. A number alone means seconds.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let number: f64 = digits
-        .trim()
-        .parse()
-        .map_err(|_| "expected a time, as in 90s".to_owned())?;
-    let seconds = match text.get(digits.len()..).unwrap_or_default() {
-        "ms" => number / 1e3,
-        "" | "s" => number,
-        "m" => number * 60.0,
-        "h" => number * 3600.0,
-        "d" => number * 86_400.0,
-        "w" => number * 604_800.0,
-        unit => return Err(format!("unknown unit {unit}: use ms, s, m, h, d or w")),
-    };
-    Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
+    let (mut rest, mut total) = (text.trim(), 0.0);
+    loop {
+        let (digits, tail) = rest.split_at(rest.find(char::is_alphabetic).unwrap_or(rest.len()));
+        let (unit, tail) = tail.split_at(tail.find(|it: char| !it.is_alphabetic()).unwrap_or(tail.len()));
+        let number = digits.trim().parse().ok().filter(|number: &f64| *number >= 0.0);
+        // After another part, as in `2h30`, a number alone would hardly mean seconds.
+        let number = number.filter(|_| !unit.is_empty() || rest == text.trim());
+        let number = number.ok_or("expected a time, as in 90s")?;
+        total += match unit {
+            "ms" => number / 1e3,
+            "" | "s" | "sec" | "second" | "seconds" => number,
+            "m" | "min" | "minute" | "minutes" => number * 60.0,
+            "h" | "hour" | "hours" => number * 3600.0,
+            "d" | "day" | "days" => number * 86_400.0,
+            "w" | "week" | "weeks" => number * 604_800.0,
+            unit => return Err(format!("unknown unit {unit}: use ms, s, m, h, d or w")),
+        };
+        if tail.is_empty() {
+            return Duration::try_from_secs_f64(total).map_err(|error| error.to_string());
+        }
+        rest = tail;
+    }
 }
 
 /// The time that is `within` from now. Returns `None` if that overflows the clock.
@@ -38,9 +45,17 @@ mod tests {
         assert_eq!(parse_duration("2h"), Ok(Duration::from_secs(7200)));
         assert_eq!(parse_duration("7 d"), Ok(Duration::from_secs(604_800)));
         assert_eq!(parse_duration("1w"), parse_duration("7d"));
-        parse_duration("soon").unwrap_err();
-        parse_duration("5 weeks").unwrap_err();
-        parse_duration("-1s").unwrap_err();
+        for (printed, short) in [
+            ("30 min", "30m"),
+            ("7 days", "7d"),
+            ("2 h 5 min", "125m"),
+            ("1 hour", "1h"),
+        ] {
+            assert_eq!(parse_duration(printed), parse_duration(short));
+        }
+        for wrong in ["", "soon", "5 months", "-1s", "1h -5m", "2h30", "1,5h"] {
+            parse_duration(wrong).unwrap_err();
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! records. `chrono` reads the syntax, and `jiff` knows the offsets of the zones.
 
 use std::fmt;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use admin::words::utc_text;
 use chrono::{DateTime, Datelike as _, FixedOffset, NaiveDateTime};
@@ -16,6 +16,8 @@ use crate::duration::parse_duration;
 /// Smaller numbers are in the first days of 1970. They are more likely an age without its unit, an offset or a date.
 pub const SMALL_NUMBERS_END: i64 = 1_000_000_000;
 const DAY_MS: i64 = 86_400_000;
+/// A time that was copied from a new record may be this far ahead.
+const CLOCK_ERROR_MS: i64 = 60_000;
 const FORMS: [&str; 2] = ["%Y-%m-%dT%H:%M:%S%.f", "%Y-%m-%dT%H:%M"];
 const EXPECTED: &str = "expected an age as in 10m, a time as in 15:00 or 2026-01-31 12:00, or milliseconds since 1970. \
                         A zone may follow a time, as in +01:00 or Europe/Berlin";
@@ -23,6 +25,22 @@ const EXPECTED: &str = "expected an age as in 10m, a time as in 15:00 or 2026-01
 /// Parses a point in time to milliseconds since 1970. A time without a zone is in UTC, on every machine.
 pub fn parse_time(text: &str) -> Result<i64, String> {
     Zone::UTC.parse_time(text)
+}
+
+/// Like [`parse_time`], for the start of a range. See [`Zone::parse_start`].
+pub fn parse_start(text: &str) -> Result<i64, String> {
+    Zone::UTC.parse_start(text)
+}
+
+/// The age that a point in time is given as, as in `10m`, `2 h ago` or `now`.
+pub fn age_in(text: &str) -> Option<Duration> {
+    let age = if text == "now" {
+        "0s"
+    } else {
+        text.trim_end_matches(" ago")
+    };
+    let parsed = parse_duration(age.trim_start_matches('-')).ok();
+    parsed.filter(|_| age.ends_with(char::is_alphabetic))
 }
 
 /// The zone of the times that name none.
@@ -48,8 +66,22 @@ impl Zone {
 
     /// Parses a point in time to milliseconds since 1970.
     pub fn parse_time(&self, text: &str) -> Result<i64, String> {
-        let now = UNIX_EPOCH.elapsed().map_err(|error| error.to_string())?;
-        self.time_at(text, i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
+        self.time_at(text, now_ms()?)
+    }
+
+    /// Parses the start of a range. A time of day that is still to come may mean yesterday, so it needs its day.
+    pub fn parse_start(&self, text: &str) -> Result<i64, String> {
+        self.start_at(text.trim(), now_ms()?)
+    }
+
+    fn start_at(&self, text: &str, now: i64) -> Result<i64, String> {
+        let time = self.time_at(text, now)?;
+        if is_time_of_day(text) && time > now.saturating_add(CLOCK_ERROR_MS) {
+            return Err(format!(
+                "{text} is still to come today: give \"yesterday {text}\" or \"today {text}\""
+            ));
+        }
+        Ok(time)
     }
 
     /// The text in a form that means the same in every zone.
@@ -69,14 +101,7 @@ impl Zone {
         if let Ok(number) = text.parse() {
             return milliseconds(number);
         }
-        let age = if text == "now" {
-            "0s"
-        } else {
-            text.trim_end_matches(" ago")
-        };
-        let time = if age.ends_with(char::is_alphabetic)
-            && let Ok(age) = parse_duration(age.trim_start_matches('-'))
-        {
+        let time = if let Some(age) = age_in(text) {
             now.saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX))
         } else if let Some((local, name)) = text.rsplit_once(' ')
             && name.len() > 2
@@ -98,14 +123,12 @@ impl Zone {
         let today = DateTime::from_timestamp_millis(now.saturating_add(self.offset_ms(now)))?.date_naive();
         let text = text.to_uppercase().replacen("TODAY", &today.to_string(), 1);
         let text = text.replacen("YESTERDAY", &today.pred_opt()?.to_string(), 1);
-        Some(
-            if text.trim_start_matches(|it: char| it.is_ascii_digit()).starts_with(':') {
-                format!("{today}T{text}")
-            } else {
-                let (date, clock) = text.split_once([' ', 'T']).unwrap_or((text.as_str(), "00:00"));
-                format!("{date}T{clock}")
-            },
-        )
+        Some(if is_time_of_day(&text) {
+            format!("{today}T{text}")
+        } else {
+            let (date, clock) = text.split_once([' ', 'T']).unwrap_or((text.as_str(), "00:00"));
+            format!("{date}T{clock}")
+        })
     }
 
     fn calendar_time(&self, text: &str, now: i64) -> Result<i64, String> {
@@ -148,6 +171,15 @@ impl fmt::Display for Zone {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(self.0.iana_name().unwrap_or("UTC"))
     }
+}
+
+fn now_ms() -> Result<i64, String> {
+    let now = UNIX_EPOCH.elapsed().map_err(|error| error.to_string())?;
+    Ok(i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
+}
+
+fn is_time_of_day(text: &str) -> bool {
+    text.trim_start_matches(|it: char| it.is_ascii_digit()).starts_with(':')
 }
 
 fn with_offset(text: &str) -> Option<DateTime<FixedOffset>> {
@@ -205,6 +237,7 @@ mod tests {
             "10m",
             "-600s",
             "10 m ago",
+            "10 minutes",
             "1709208000000",
             "2024-02-29T12:00:00Z",
             "2024-02-29t12:00z",
@@ -246,6 +279,18 @@ mod tests {
     }
 
     #[test]
+    fn a_start_later_today_needs_its_day() {
+        for (text, is_clear) in [
+            ("22:00", false),
+            ("12:00 -05:00", false),
+            ("11:00", true),
+            ("today 22:00", true),
+        ] {
+            assert_eq!(Zone::UTC.start_at(text, NOON).is_ok(), is_clear, "{text}");
+        }
+    }
+
+    #[test]
     fn a_text_without_one_clear_meaning_is_refused() {
         for (text, hint) in [
             ("10", "as in 10s"),
@@ -265,7 +310,7 @@ mod tests {
             "",
             "-1",
             "1.5",
-            "10 minutes",
+            "10 months",
             "2023-02-29",
             "01/02/2024",
             "31-01-26",

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use access::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use anyhow::{Result, anyhow, ensure};
+use types::{TopicName, TopicNameError};
 
 use super::requests::check_operation;
 use super::text::{principal, user_name};
@@ -52,6 +53,15 @@ impl Grant<'_> {
         );
         let mut acls = Vec::new();
         for (resource_type, name, pattern_type) in patterns {
+            if *resource_type == ResourceType::Topic && name != WILDCARD {
+                ensure!(
+                    !matches!(
+                        TopicName::new(name).validate(),
+                        Err(TopicNameError::IllegalCharacter(_))
+                    ),
+                    "no topic can have the name {name:?}: give one name of letters, digits, dots, underscores and dashes"
+                );
+            }
             for operation in self.operations_on(*resource_type)? {
                 acls.push(Acl {
                     resource_type: *resource_type,

@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use terminal::connection_options::ConnectionArgs;
 use terminal::output::{Output, table};
-use terminal::point_in_time::parse_time;
+use terminal::point_in_time::parse_start;
 use wire::OwnCall as _;
 
 /// The number of events in a table without `--since`.
@@ -17,7 +17,7 @@ const DEFAULT_LIMIT: u32 = 100;
 #[derive(Debug, Args)]
 pub struct EventsArgs {
     /// Only events from this time on, such as 12h or '2026-01-31 22:00 Europe/Berlin'. UTC unless it names a zone
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    #[arg(long, value_name = "TIME", value_parser = parse_start)]
     since: Option<i64>,
     /// Only these kinds, separated by commas
     #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(KINDS.map(|(name, _)| name)))]

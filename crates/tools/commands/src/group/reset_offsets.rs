@@ -46,7 +46,7 @@ pub struct ResetOffsetsArgs {
     shift_by: Option<i64>,
     /// Reset to the first record at or after this time: an age as in 10m, 2026-01-31T12:00 (UTC, or add a zone), or
     /// milliseconds since 1970
-    #[arg(long, group = "target", value_name = "TIME", value_parser = RecordTime::parse)]
+    #[arg(long, group = "target", value_name = "TIME", value_parser = RecordTime::parse_start)]
     to_timestamp: Option<RecordTime>,
     /// Reset to the first record that is younger than this, as in 90s, 10m, 2h
     #[arg(long, group = "target", value_name = "TIME", value_parser = parse_duration)]

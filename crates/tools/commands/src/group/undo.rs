@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use terminal::connection_options::ConnectionArgs;
 use terminal::output::{Output, note, table};
-use terminal::point_in_time::parse_time;
+use terminal::point_in_time::parse_start;
 use types::shell;
 
 use super::reset_offsets::plan_text;
@@ -19,7 +19,7 @@ pub struct UndoArgs {
     /// The group; it may be deleted, and must have no members
     name: String,
     /// Undo all changes from this time on: a time from the list, or an age as in 10m [default: the latest change]
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    #[arg(long, value_name = "TIME", value_parser = parse_start)]
     at: Option<i64>,
     /// Commit the saved offsets [default: only show them]
     #[arg(long)]

@@ -27,7 +27,7 @@ pub(super) async fn page(visit: &Visit) -> Page {
     let url = &visit.url;
     let since = url
         .get("since")
-        .map(|text| zone::parse(text, url.get(ZONE)))
+        .map(|text| zone::parse_start(text, url.get(ZONE)))
         .transpose();
     let asked = at_hand(&visit.viewer, "events", MAX_AGE, load(Arc::clone(&visit.viewer))).await;
     let content = match (since, asked) {

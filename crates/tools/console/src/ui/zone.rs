@@ -24,6 +24,11 @@ pub(crate) fn parse(text: &str, zone: Option<&str>) -> Result<i64, String> {
     named(zone)?.parse_time(text)
 }
 
+/// Like [`parse`], for the start of a range.
+pub(crate) fn parse_start(text: &str, zone: Option<&str>) -> Result<i64, String> {
+    named(zone)?.parse_start(text)
+}
+
 /// A typed time for its field. It names its zone, because the link may be opened in another one.
 pub(crate) fn spelled(text: &str, zone: Option<&str>) -> String {
     named(zone).map_or_else(|_| text.to_owned(), |zone| zone.spell(text))
