@@ -83,6 +83,7 @@ fn settings(
         may_write: config.may_write,
         is_insecure: config.is_insecure,
         tls: config.tls.clone(),
+        pem_files: Vec::new(),
         hosts: names
             .chain([host_name.to_owned()])
             .chain(config.hosts.clone())

@@ -10,7 +10,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use config::security::TlsConfig;
 use config::{BrokerDefaults, ServerConfig};
@@ -22,9 +21,6 @@ use types::MetadataOffset;
 
 use crate::provider_sources::NodeSources;
 use crate::{Images, NodeSecurity, SecurityError};
-
-/// How often the keystore and truststore files are checked for changes.
-const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The TLS server and the TLS clients that use one listener's keystore and truststore.
 #[derive(Debug, Default)]
@@ -168,7 +164,7 @@ impl NodeSecurity {
     /// without TLS.
     pub async fn watch_stores(self: Arc<Self>, config: Arc<ServerConfig>, images: Images) {
         while self.has_stores() {
-            sleep(WATCH_INTERVAL).await;
+            sleep(tls::WATCH_INTERVAL).await;
             let (node, config, image) = (Arc::clone(&self), Arc::clone(&config), images());
             let _ = spawn_blocking(move || node.reload_stores(&config, &image)).await;
         }

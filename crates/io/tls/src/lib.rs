@@ -40,6 +40,7 @@ pub use client::Client;
 pub use error::{HandshakeError, TlsError};
 pub use expiry::Expiry;
 pub use handshake::seems_from_node;
+pub use reload::WATCH_INTERVAL;
 pub use server::{Accepted, Server};
 pub use setup::check_trusts_itself;
 pub use stores::PemStores;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use config::security::TlsConfig;
 use parking_lot::Mutex;
@@ -12,6 +13,9 @@ use crate::certificate::Certificate;
 use crate::distinguished_name::canonical;
 use crate::setup::Setup;
 use crate::stores::Sources;
+
+/// How often the keystore and truststore files are checked for changes. A change takes two checks.
+pub const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The current TLS settings and stores for new connections. A reload replaces them.
 #[derive(Debug)]

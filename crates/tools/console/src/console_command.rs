@@ -4,12 +4,11 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 
 use admin::connection::{CLIENT_ID, Connection};
-use admin::text_files::read_text;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::Args;
 use client::ConnectError;
 use config::Endpoint;
-use config::security::{Mechanism, Secret, Setting, Store, Subnet, TlsConfig};
+use config::security::{Mechanism, Setting, Store, Subnet, TlsConfig};
 use futures::future::select_ok;
 use terminal::connection_options::ConnectionArgs;
 use terminal::file_limit::raise_file_limit;
@@ -79,6 +78,7 @@ impl ConsoleArguments {
             may_write: self.write,
             is_insecure: self.insecure,
             tls: self.server_tls()?,
+            pem_files: self.pem_files(),
             hosts: own_name.chain(self.hosts.clone()).collect(),
             proxies: self.proxies.clone(),
             ..ConsoleSettings::new(connection, access)
@@ -109,12 +109,18 @@ impl ConsoleArguments {
         connection.secured_by(security)
     }
 
+    fn pem_files(&self) -> Vec<PathBuf> {
+        let both = self.key.clone().zip(self.certificate.clone());
+        both.map(|(key, certificate)| vec![key, certificate])
+            .unwrap_or_default()
+    }
+
     fn server_tls(&self) -> Result<Option<TlsConfig>> {
         let Some(certificate) = &self.certificate else {
             return Ok(None);
         };
         let keystore = match &self.key {
-            Some(key) => Store::Pem(Secret::new(format!("{}\n{}", read_text(key)?, read_text(certificate)?))),
+            Some(_) => crate::server::joined_store(&self.pem_files())?,
             None => file(certificate),
         };
         Ok(Some(TlsConfig {

@@ -1,6 +1,7 @@
 //! What a console serves, and to whom.
 
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use admin::connection::Connection;
@@ -53,6 +54,8 @@ pub struct ConsoleSettings {
     pub is_insecure: bool,
     /// The certificate for browsers. `None` means plain HTTP.
     pub tls: Option<TlsConfig>,
+    /// The files of the key and the certificate, if `tls` has their joined text. They are read again for a reload.
+    pub pem_files: Vec<PathBuf>,
     /// The names under which browsers may reach a console without TLS, beside `localhost` and IP addresses.
     pub hosts: Vec<String>,
     /// The proxies that may name a browser's address.
@@ -77,6 +80,7 @@ impl ConsoleSettings {
             may_write: false,
             is_insecure: false,
             tls: None,
+            pem_files: Vec::new(),
             hosts: Vec::new(),
             proxies: Vec::new(),
             connections_max: CONNECTIONS_MAX,
