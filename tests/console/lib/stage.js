@@ -13,6 +13,7 @@ import { Workload } from "./workload.js";
  * @property {(stage: Stage) => Promise<void>} run
  * @property {boolean} [isShort] It is part of the landing check.
  * @property {boolean} [isReading] It changes nothing in the browser, and also runs against Apache Kafka.
+ * @property {boolean} [isForKafka] It changes only what it has created, and also runs against Apache Kafka.
  */
 
 const AUTHORIZER = [
@@ -118,6 +119,20 @@ export const rowOf = (page, name) => page.locator("tr", { has: page.getByRole("l
  * @param {Page} page
  */
 export const records = (page) => page.locator("#message-rows > tr");
+
+/**
+ * The dialog of a change.
+ * @param {Page} page
+ */
+export function dialogOf(page) {
+  const dialog = page.locator("dialog.change");
+  return {
+    dialog,
+    preview: dialog.locator("#preview"),
+    field: (/** @type {string} */ name) => dialog.getByRole("textbox", { name, exact: true }),
+    press: (/** @type {string} */ name) => dialog.getByRole("button", { name, exact: true }).click(),
+  };
+}
 
 /**
  * Waits until no value on the page is still loading.

@@ -28,6 +28,8 @@ async function lifeOfTopic(stage, topic, javaScriptEnabled) {
   await page.getByRole("link", { name: "Produce" }).click();
   await dialog.getByRole("textbox", { name: "Key" }).fill("greeting");
   await dialog.getByRole("textbox", { name: "Value" }).fill("grüezi");
+  if (!javaScriptEnabled) await press("Preview");
+  await see(dialog, "Writes a value of 7 bytes");
   await press("Produce");
   await page.getByRole("status").waitFor();
   assert.equal(await cluster.run(`consume ${topic} --last 5 --key`), "greeting\tgrüezi\n");
@@ -74,6 +76,9 @@ export default [
       await dialog.getByRole("button", { name: "Undelete", exact: true }).click();
       await see(page.getByRole("status"), `Undeleted topic ${topic}`);
       await see(records(page), "precious");
+      await page.goto("/topics?deleted=1");
+      await see(page.locator("main"), `A replaced topic ${topic} is set aside`, "klamm log rescue");
+      await inspectPage(stage, page);
       await cluster.run(`log discard ${topic} --yes`);
       await cluster.run(`topic delete ${topic} --purge`);
     },

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Nodes, scratchFolder, serve, startConsole } from "../lib/cluster.js";
 import { inspectPage } from "../lib/inspection.js";
 import { freePort, klamm } from "../lib/processes.js";
-import { see, signIn } from "../lib/stage.js";
+import { dialogOf, see, signIn } from "../lib/stage.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 
@@ -36,17 +36,6 @@ async function start(stage) {
   await node.run("topic create orders --partitions 3");
   await register("orders-value", "avro", order());
   return { node, register, registry: `http://${registry}` };
-}
-
-/** @param {Page} page */
-function dialogOf(page) {
-  const dialog = page.locator("dialog.change");
-  return {
-    dialog,
-    preview: dialog.locator("#preview"),
-    field: (/** @type {string} */ name) => dialog.getByRole("textbox", { name, exact: true }),
-    press: (/** @type {string} */ name) => dialog.getByRole("button", { name, exact: true }).click(),
-  };
 }
 
 /**

@@ -159,9 +159,10 @@ export default [
       for (const form of forms) form.on("error", () => {}).flushHeaders();
       const [refusal] = await Promise.any(forms.map((form) => once(form, "response")));
       assert.equal(refusal.statusCode, 429);
-      const form = { confirmation: "orders", apply: "1" };
-      const deleted = await admin.request.post("/topics?do=delete-topic&topic=orders", { form });
-      assert.match(await deleted.text(), /Deleted topic orders/);
+      await admin.goto("/topics?do=delete-topic&topic=orders");
+      await admin.getByLabel("to confirm").fill("orders");
+      await admin.getByRole("button", { name: "Delete", exact: true }).click();
+      await see(admin.getByRole("status"), "Deleted topic orders");
       await until("the log line", () => /user="admin" .* command="klamm topic delete orders /.test(site.output()));
     },
   },

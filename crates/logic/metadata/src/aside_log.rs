@@ -73,6 +73,11 @@ impl AsideLog {
         })
     }
 
+    /// Whether an undelete or a rescue has replaced the log's topic, or the metadata has lost it.
+    pub fn is_of_replaced_topic(&self) -> bool {
+        self.reason == TOPIC_REPLACED
+    }
+
     /// Whether the log only waits for the remaining replicas to check their copies.
     pub fn is_pending(&self) -> bool {
         AsideCause::parse(&self.reason) == AsideCause::MoveUnchecked

@@ -106,6 +106,25 @@ impl Visitor {
         self.send("POST", path, &[("Origin", &origin)], &body)
     }
 
+    /// Presses the button of the dialog at `path`, which has shown `preview`.
+    ///
+    /// # Errors
+    /// The console doesn't answer.
+    pub fn confirm(&mut self, path: &str, fields: &[(&str, &str)], preview: &Reply) -> Result<Reply> {
+        let seen = preview.body.split(r#"name="seen" value=""#).nth(1);
+        let seen = seen.and_then(|rest| rest.split('"').next()).unwrap_or_default();
+        self.post(path, &[fields, &[("seen", seen), ("apply", "1")]].concat())
+    }
+
+    /// Previews a change, and confirms it.
+    ///
+    /// # Errors
+    /// The console doesn't answer.
+    pub fn change(&mut self, path: &str, fields: &[(&str, &str)]) -> Result<Reply> {
+        let preview = self.post(path, fields)?;
+        self.confirm(path, fields, &preview)
+    }
+
     /// Sends any request, and keeps the cookie that the response sets.
     ///
     /// # Errors

@@ -3,6 +3,7 @@
 //! PASTE-1: a line names its cluster by options, which win over all variables and the chosen profile. It has no secret.
 
 use std::fmt::{self, Display};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use types::shell;
@@ -98,6 +99,13 @@ pub struct CommandLine {
     names: Vec<String>,
     options: Vec<String>,
     target: Target,
+}
+
+/// The hash leaves out the cluster, whose address changes with the brokers that run.
+impl Hash for CommandLine {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.command, &self.names, &self.options).hash(hasher);
+    }
 }
 
 impl CommandLine {

@@ -1,4 +1,4 @@
-// Applies filters and renews the preview of a dialog while the user types.
+// Applies filters, renews the preview of a dialog while the user types, and sends its change.
 import { around, morphChildren, parse } from "./dom.js";
 import { OVERLAY_ONLY, show } from "./navigation.js";
 
@@ -34,18 +34,41 @@ function filter(form, entry) {
   void show(url, entry, true);
 }
 
-/** @param {HTMLFormElement} form */
-async function preview(form) {
+/**
+ * Posts a dialog's fields, and renews its preview. The page stays, so a cut network loses nothing that was typed.
+ * @param {HTMLFormElement} form
+ * @param {boolean} isApplied
+ */
+async function post(form, isApplied = false) {
+  if (form.ariaBusy) return;
   previewing.abort();
   previewing = new AbortController();
-  const { signal } = previewing;
-  const request = { method: "POST", headers: OVERLAY_ONLY, body: new URLSearchParams(fieldsOf(form)), signal };
-  // After a failure the old preview stays. Applying the change then shows the error.
-  const html = await fetch(targetOf(form), request)
-    .then((response) => response.text())
-    .catch(() => "");
-  const [old, fresh] = [form.querySelector("#preview"), parse(html).getElementById("preview")];
+  const body = new URLSearchParams(fieldsOf(form));
+  if (isApplied) {
+    body.set("apply", "1");
+    form.ariaBusy = "true";
+  }
+  let answer = parse("");
+  try {
+    const response = await fetch(targetOf(form), {
+      method: "POST",
+      headers: OVERLAY_ONLY,
+      body,
+      signal: previewing.signal,
+    });
+    // The finished dialog leaves the history, so that Back doesn't open it again.
+    if (response.redirected) return location.replace(response.url);
+    answer = parse(await response.text());
+  } catch {
+    // The old preview stays.
+  }
+  const [old, fresh] = [form, answer].map((root) => root.querySelector("#preview"));
   if (old && fresh) morphChildren(old, fresh);
+  if (!isApplied) return;
+  form.ariaBusy = null;
+  const failure = answer.querySelector("#failure, .entrance p") ?? form.querySelector("template")?.content;
+  form.querySelector("#failure")?.replaceChildren(...(failure?.cloneNode(true).childNodes ?? []));
+  form.querySelector("[role=alert]")?.scrollIntoView({ block: "center" });
 }
 
 /**
@@ -77,7 +100,7 @@ function fill(event) {
   field.value = field instanceof HTMLInputElement ? button.value.replace(/\n\s+|\n/g, "") : button.value;
   field.setSelectionRange(0, 0);
   field.focus();
-  void preview(button.form);
+  void post(button.form);
 }
 
 export function watchForms() {
@@ -87,7 +110,7 @@ export function watchForms() {
     const form = around(event, "form[data-filter], form[data-preview]");
     if (!(form instanceof HTMLFormElement) || around(event, "[data-on-enter]")) return;
     clearTimeout(timer);
-    const act = () => (form.hasAttribute("data-filter") ? filter(form, "replace") : preview(form));
+    const act = () => (form.hasAttribute("data-filter") ? filter(form, "replace") : post(form));
     timer = setTimeout(act, around(event, "select, [type=checkbox], [type=radio]") ? 0 : TYPING_PAUSE_MS);
   });
   document.addEventListener("submit", (event) => {
@@ -98,10 +121,16 @@ export function watchForms() {
       event.preventDefault();
       filter(form, "push");
     } else if (form.hasAttribute("data-preview")) {
-      // A double click must not apply a change twice.
-      if (form.ariaBusy) event.preventDefault();
-      form.ariaBusy = "true";
+      event.preventDefault();
+      void post(form, true);
     }
   });
-  addEventListener("pageshow", () => document.querySelector("form[aria-busy]")?.removeAttribute("aria-busy"));
+  // The second half of a double click, or a held Enter, must not confirm a plan that the first has just brought up.
+  document.addEventListener(
+    "click",
+    (event) => event.detail > 1 && around(event, "[name=apply]") && event.preventDefault(),
+  );
+  document.addEventListener("keydown", (event) => {
+    if (event.repeat && event.key === "Enter" && around(event, ".change :is(input, button)")) event.preventDefault();
+  });
 }

@@ -49,7 +49,7 @@ pub fn loss(entries: &[ConfigEntry], changes: &[ConfigChange], own_source: &str)
         losses.push("The broker doesn't tell the cluster's value. It may delete records.".to_owned());
     }
     if begins(CLEANUP_POLICY, "compact") {
-        losses.push("All but the newest record of each key will be deleted.".to_owned());
+        losses.push("From now on, compaction may delete all but the newest record of each key.".to_owned());
     }
     if let Some(ms) = lowered(RETENTION_MS) {
         let age = if ms < 1000 {
@@ -57,12 +57,21 @@ pub fn loss(entries: &[ConfigEntry], changes: &[ConfigChange], own_source: &str)
         } else {
             seconds_text(ms as f64 / 1e3)
         };
-        losses.push(format!("Records older than {age} will be deleted."));
+        losses.push(format!("From now on, records older than {age} may be deleted."));
     }
     if let Some(size) = lowered(RETENTION_BYTES).map(bytes_text) {
         losses.push(format!(
-            "The oldest records beyond {size} in a partition will be deleted."
+            "From now on, the oldest records beyond {size} in a partition may be deleted."
         ));
+    }
+    if [RETENTION_MS, RETENTION_BYTES]
+        .into_iter()
+        .any(|key| lowered(key).is_some())
+    {
+        losses.push(
+            "Only whole segments are deleted, so such records can stay much longer. See segment.ms and segment.bytes."
+                .to_owned(),
+        );
     }
     if begins(UNCLEAN_ELECTION, "true") {
         losses.push("A replica that is out of sync may become the leader. Records are lost then.".to_owned());
@@ -100,6 +109,7 @@ mod tests {
             read_only: false,
             sensitive: false,
             synonyms: Vec::new(),
+            caveat: None,
         }
     }
 

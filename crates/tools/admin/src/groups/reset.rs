@@ -43,7 +43,7 @@ pub struct ResetPlan {
     /// Whether the group is a share group.
     #[serde(skip)]
     pub is_share: bool,
-    /// One text for each partition whose state the coordinator couldn't read.
+    /// What the operator might not expect, such as a partition whose state the coordinator couldn't read.
     #[serde(skip)]
     pub warnings: Vec<String>,
 }
@@ -60,6 +60,9 @@ pub struct ResetPartition {
     pub before: Option<i64>,
     /// The new offset.
     pub after: i64,
+    /// The log start offset.
+    #[serde(skip)]
+    pub start: i64,
     /// The high watermark.
     #[serde(skip)]
     pub end: i64,
@@ -99,7 +102,13 @@ impl Reset {
         }
         let leaders = current_leaders(brokers).await?;
         let wanted = self.wanted(&leaders, &before)?;
-        let timestamp = self.target.timestamp(brokers.connection().now_ms()?);
+        let now_ms = brokers.connection().now_ms()?;
+        let timestamp = self.target.timestamp(now_ms);
+        if timestamp > Some(now_ms) {
+            warnings.push(
+                "this time is in the future, so each partition without a later record goes to its end".to_owned(),
+            );
+        }
         let logs = LogOffsets::look_up(brokers, &leaders, &wanted, timestamp).await?;
         let mut partitions = Vec::new();
         for place in &wanted {
@@ -111,6 +120,7 @@ impl Reset {
                 partition: place.1,
                 before,
                 after: resolve(self.target)?.1.max(start),
+                start,
                 end,
             });
         }
@@ -168,6 +178,14 @@ impl ResetTarget {
 }
 
 impl ResetPlan {
+    /// The number of partitions in which the group has an offset, and would have none.
+    pub fn removed_offsets(&self) -> usize {
+        self.partitions
+            .iter()
+            .filter(|it| it.after < 0 && it.before.is_some())
+            .count()
+    }
+
     /// Commits the new offsets. The coordinator refuses them if a member has joined since the plan was made.
     pub async fn execute(&mut self, brokers: &mut Brokers) -> Result<()> {
         let mut offsets = BTreeMap::new();

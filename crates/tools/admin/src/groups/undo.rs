@@ -183,8 +183,17 @@ impl UndoPlan {
                 partition,
                 before,
                 after,
+                start,
                 end,
             });
+        }
+        let removed = reset.removed_offsets();
+        if removed > 0 {
+            reset.warnings.push(format!(
+                "this removes the group's offsets in {}, where it had none before. A member starts there as in a new \
+                 group, so it may skip or repeat records",
+                counted(removed, "partition")
+            ));
         }
         if moved > 0 {
             let partitions = counted(moved, "partition");

@@ -37,6 +37,7 @@ const PARAMETERS: [&str; 7] = [
 ];
 /// The most existing names that a field suggests.
 const SUGGESTIONS_MAX: usize = 200;
+const GONE: &str = "This ACL doesn't exist any more.";
 const NO_AUTHORIZER: &str = "The cluster has no authorizer, so it has no ACLs.";
 
 /// `add-acl`. The parameters `user` and `topic` fill in their fields.
@@ -225,14 +226,14 @@ fn acl_in(form: &Form<'_>) -> Option<Acl> {
 
 /// `delete-acl`.
 pub(super) async fn delete(visit: &Visit, form: &Form<'_>) -> Draft {
-    let plan = acl_in(form).ok_or_else(|| Hold::Invalid("The link names no ACL.".to_owned()));
-    Draft::new(
-        "Delete an ACL",
-        "Delete",
-        html! {},
-        plan.map(|acl| plan_deletion(visit, acl)),
-    )
-    .dangerous()
+    let rules = Rules::recent(&visit.viewer, form.max_age()).await;
+    let listed = rules.as_ref().ok().and_then(|rules| rules.acls.as_ref().ok()?.as_ref());
+    let plan = match acl_in(form) {
+        None => Err(Hold::Invalid("The link names no ACL.".to_owned())),
+        Some(acl) if listed.is_some_and(|all| !all.contains(&acl)) => Err(Hold::Invalid(GONE.to_owned())),
+        Some(acl) => Ok(plan_deletion(visit, acl)),
+    };
+    Draft::new("Delete an ACL", "Delete", html! {}, plan).dangerous()
 }
 
 fn plan_deletion(visit: &Visit, acl: Acl) -> Plan {
@@ -260,7 +261,7 @@ fn plan_deletion(visit: &Visit, acl: Acl) -> Plan {
             .map_err(|error| refused(error, "Alter on the cluster"))?
             .is_empty()
         {
-            return Err(Problem::missing("This ACL doesn't exist any more."));
+            return Err(Problem::missing(GONE));
         }
         Ok(Done::here("Deleted the ACL"))
     })
@@ -309,10 +310,10 @@ mod tests {
             acls_of("user=a&purpose=allow&resource=t"),
             Err(Hold::Incomplete(_))
         ));
-        assert!(matches!(
-            acls_of("user=a&purpose=both&topic=t&host=web"),
-            Err(Hold::Invalid(_))
-        ));
+        for wrong in ["topic=t&host=web", "topic=public,+bulk"] {
+            let acls = acls_of(&format!("user=a&purpose=both&{wrong}"));
+            assert!(matches!(acls, Err(Hold::Invalid(_))), "{wrong}");
+        }
     }
 
     #[tokio::test]

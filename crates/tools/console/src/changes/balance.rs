@@ -92,9 +92,12 @@ async fn plan(visit: &Visit, form: &Form<'_>, job: Job) -> Result<Plan, Hold> {
         call(&viewer, job.request(), "Alter").await?;
         Ok(Done::here(notice(job)))
     };
-    // A drain can't be taken back, so it starts only with the target and the options that the preview has shown.
-    let premise = matches!(job, Job::Drain { .. }).then(|| job.effect());
-    Ok(Plan::new(shown, command(&visit.viewer, job), apply).resting_on(premise))
+    // The outcome of the other jobs moves with each running move.
+    let places_replicas = matches!(job, Job::Drain { .. } | Job::Balance);
+    let brokers = plan.brokers.iter();
+    let premise = Vec::from_iter(brokers.map(|it| (it.id, it.is_alive, places_replicas.then_some(it.replicas_after))));
+    let shown = Plan::new(shown, command(&visit.viewer, job), apply);
+    Ok(shown.with_figures(figures(job, &plan)).resting_on(premise))
 }
 
 async fn call(viewer: &Viewer, request: DescribeClusterRequest, operation: &str) -> Answer<BalanceStatus> {
@@ -105,6 +108,16 @@ async fn call(viewer: &Viewer, request: DescribeClusterRequest, operation: &str)
 fn effect(job: Job, plan: &BalanceStatus) -> Markup {
     html! {
         p { (job.effect()) }
+        @if matches!(job, Job::Maintenance(_)) { p.muted { "Stop it only when its page says that this is safe." } }
+        @if matches!(job, Job::Drain { remove: true, .. }) {
+            p.muted { "Stop it only when it is empty, and the overview shows no log aside on it." }
+        }
+        @if let Some(text) = job.warning(plan) { (warning(format::prose(&text))) }
+    }
+}
+
+fn figures(job: Job, plan: &BalanceStatus) -> Markup {
+    html! {
         (loads(plan))
         @if plan.moves_total() > 0 {
             p { (work(plan)) }
@@ -112,11 +125,6 @@ fn effect(job: Job, plan: &BalanceStatus) -> Markup {
             p { "No move is needed." }
         }
         (causes(plan))
-        @if matches!(job, Job::Maintenance(_)) { p.muted { "Stop it only when its page says that this is safe." } }
-        @if matches!(job, Job::Drain { remove: true, .. }) {
-            p.muted { "Stop it only when it is empty, and the overview shows no log aside on it." }
-        }
-        @if let Some(text) = job.warning(plan) { (warning(format::prose(&text))) }
     }
 }
 
@@ -211,7 +219,7 @@ mod tests {
             seconds_left: 180,
             ..BalanceStatus::default()
         };
-        let shown = effect(job, &plan).0;
+        let shown = effect(job, &plan).0 + &figures(job, &plan).0;
         for text in [
             "to broker 5",
             "unregistered",

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use admin::configs::{
     ConfigChange, ConfigEntry, ConfigResource, ResourceType, alter_configs, describe_each, inherited, loss,
 };
+use admin::dry_run::{Expiry, expiry};
 use maud::{Markup, html};
 use terminal::size::plain_value;
 
 use super::draft::{Done, Draft, Hold, Plan};
 use super::effect::{refused, warning};
 use super::form::Form;
+use super::topics::described;
 use crate::command_line::CommandLine;
 use crate::problem::Answer;
 use crate::ui::form::{Field, checkbox};
@@ -78,7 +80,7 @@ async fn plan(
     };
     if change.value.as_deref() == Some("") && !form.is_applied() && entry.value.as_deref() != Some("") {
         return Err(Hold::Incomplete(
-            "Enter a value. If you save now, the value is empty.".to_owned(),
+            "Enter a value. For an empty one, press Save.".to_owned(),
         ));
     }
     let loss = loss(entries, std::slice::from_ref(&change), topic.own_source());
@@ -87,13 +89,39 @@ async fn plan(
         @if let Some(loss) = &loss { (warning(loss)) }
     };
     let notice = format!("Changed {key} of topic {}", topic.name());
-    let changes = [(topic, vec![change])];
+    let changes = [(topic, vec![change.clone()])];
     send(&viewer, &changes, true).await?;
+    let mut figures = html! {};
+    if loss.is_some() && (key.starts_with("retention.") || after.is_some_and(|policy| policy.contains("delete"))) {
+        let topic = described(visit, form).await?;
+        figures = expiring(expiry(&mut *viewer.brokers().await?, &topic, &change).await);
+    }
     let plan = Plan::new(effect, command, async move {
         send(&viewer, &changes, false).await?;
         Ok(Done::here(notice))
     });
-    Ok(plan.resting_on(loss))
+    Ok(plan.with_figures(figures))
+}
+
+fn expiring(
+    Expiry {
+        records,
+        deleted,
+        unchecked,
+    }: Expiry,
+) -> Markup {
+    html! {
+        @if records > 0 {
+            p {
+                "At its next check, retention deletes "
+                strong { @if deleted == 0 { "none" } @else { (format::exact(deleted)) } }
+                " of " (format::plural(records, "record")) "."
+            }
+        }
+        @if unchecked > 0 {
+            p.muted { "The cluster can't tell what retention deletes in " (format::plural(unchecked, "partition")) "." }
+        }
+    }
 }
 
 async fn send(viewer: &Viewer, changes: &[(ConfigResource, Vec<ConfigChange>); 1], validate_only: bool) -> Answer<()> {

@@ -5,15 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::key_places::{Effort, KeyPlaces, survey};
-use admin::one_record::{Written, write_record};
+use admin::one_record::{Written, try_record, write_record};
 use admin::topics::TopicDescription;
 use maud::{Markup, html};
 use rand::seq::IteratorRandom as _;
 use records::{Compression, NewRecord};
 
-use super::draft::{Done, Hold};
-use super::effect::{refused, warning};
+use super::draft::{Done, Hold, Plan};
+use super::effect::{refused, unless_checked, warning};
 use super::form::Form;
+use crate::command_line::CommandLine;
 use crate::problem::{Answer, Problem};
 use crate::ui::format;
 use crate::url::{self, RECORD};
@@ -30,20 +31,24 @@ const EFFORT: Effort = Effort {
 pub(super) struct Delivery {
     topic: String,
     record: NewRecord,
+    compression: Compression,
     /// Only a tombstone may have more than one.
     pub(super) partitions: BTreeSet<i32>,
     /// What is written where, and why there.
     pub(super) effect: Markup,
+    /// Why the key may be elsewhere. It depends on how far the search has come.
+    doubt: Markup,
 }
 
 impl Delivery {
     /// Takes the `given` partition, or else looks where the key is. A record without a key goes to any partition with
-    /// a leader.
+    /// a leader. The leaders check the record.
     pub(super) async fn plan(
         viewer: &Viewer,
         form: &Form<'_>,
         topic: &TopicDescription,
         record: NewRecord,
+        compression: Compression,
         given: Option<i32>,
     ) -> Result<Self, Hold> {
         let is_tombstone = record.value.is_none();
@@ -63,6 +68,17 @@ impl Delivery {
             ),
         };
         check_leaders(topic, &partitions)?;
+        let (mut brokers, mut is_checked) = (viewer.brokers().await?, true);
+        for partition in &partitions {
+            let tried = try_record(
+                &mut brokers,
+                &(topic.topic.clone(), *partition),
+                record.clone(),
+                compression,
+            )
+            .await;
+            is_checked &= tried.map_err(|error| refused(error, format!("Write on topic {}", topic.topic)))?;
+        }
         let effect = html! {
             p {
                 @match &record.value {
@@ -73,6 +89,9 @@ impl Delivery {
                     }
                 }
             }
+            (unless_checked(is_checked))
+        };
+        let doubt = html! {
             @if let Some(doubt) = doubt {
                 @let text = format!("The key may be in another partition. If you know which, enter it. {doubt}.");
                 @if is_tombstone { (warning(format::prose(&text))) } @else { p.muted { (format::prose(&text)) } }
@@ -81,22 +100,26 @@ impl Delivery {
         Ok(Self {
             topic: topic.topic.clone(),
             record,
+            compression,
             partitions,
             effect,
+            doubt,
         })
     }
 
-    /// A tombstone loses something, so the user must have seen where it goes (CHANGE-2).
-    pub(super) fn premise(&self) -> Option<String> {
-        let key = self.record.key.as_ref().filter(|_| self.record.value.is_none())?;
-        Some(format!("{} {key:?} {:?}", self.topic, self.partitions))
+    /// The plan that writes the record. It rests on the record's bytes, which also name their schema.
+    pub(super) fn into_plan(mut self, viewer: Arc<Viewer>, effect: Markup, command: Option<CommandLine>) -> Plan {
+        let (record, doubt) = (self.record.clone(), std::mem::take(&mut self.doubt));
+        let headers = Vec::from_iter(record.headers.iter().map(|it| (&it.key, &it.value)));
+        let plan = Plan::new(effect, command, self.send(viewer)).with_figures(doubt);
+        plan.resting_on((&record.key, &record.value, headers))
     }
 
     /// Writes the record, and leads to its side panel.
-    pub(super) async fn send(self, viewer: Arc<Viewer>, compression: Compression) -> Answer<Done> {
+    async fn send(self, viewer: Arc<Viewer>) -> Answer<Done> {
         let (mut page, mut written) = (url::topic(&self.topic), Vec::<String>::new());
         for partition in &self.partitions {
-            let offset = match self.write(&viewer, *partition, compression).await {
+            let offset = match self.write(&viewer, *partition).await {
                 Ok(offset) => offset,
                 Err(problem) if written.is_empty() => return Err(problem),
                 Err(problem) => {
@@ -115,10 +138,10 @@ impl Delivery {
         ))
     }
 
-    async fn write(&self, viewer: &Viewer, partition: i32, compression: Compression) -> Answer<i64> {
+    async fn write(&self, viewer: &Viewer, partition: i32) -> Answer<i64> {
         let (mut brokers, timeout_ms) = (viewer.brokers().await?, viewer.connection.timeout_ms());
         let place = (self.topic.clone(), partition);
-        match write_record(&mut brokers, &place, self.record.clone(), compression, timeout_ms).await {
+        match write_record(&mut brokers, &place, self.record.clone(), self.compression, timeout_ms).await {
             Ok(Written::At(offset)) => Ok(offset),
             Ok(Written::Unknown(error)) => Err(Problem::failed(format!(
                 "It is unknown whether the record was written. Look into partition {partition} before you send it \

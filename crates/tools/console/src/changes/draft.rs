@@ -1,5 +1,8 @@
 //! A change as its dialog describes it: the fields, the effect, the command, and the request that hasn't been sent.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+use std::ops::RangeInclusive;
+
 use futures::future::BoxFuture;
 use maud::Markup;
 
@@ -12,7 +15,8 @@ pub(super) struct Draft {
     pub(super) title: String,
     pub(super) verb: String,
     pub(super) fields: Markup,
-    /// Begins the preview, with or without a plan.
+    /// Begins the preview, with or without a plan. The script renews only the preview, so a field that depends on the
+    /// plan stands here.
     pub(super) context: Markup,
     pub(super) is_dangerous: bool,
     pub(super) confirmation: Option<String>,
@@ -21,11 +25,23 @@ pub(super) struct Draft {
 
 /// A change that is ready to be applied.
 pub(super) struct Plan {
+    /// What will happen. If it differs from the preview's, the user is asked again.
     pub(super) effect: Markup,
+    /// Follows the effect, with what moves while records arrive, such as their number.
+    pub(super) figures: Markup,
     pub(super) command: Option<CommandLine>,
-    pub(super) apply: BoxFuture<'static, Answer<Done>>,
-    /// What the user must have seen before the change is applied, beside the command.
-    pub(super) premise: Option<String>,
+    /// A hash of what else must be as in the preview.
+    pub(super) premise: u64,
+    pub(super) offsets: Vec<PlannedOffset>,
+    /// It gets the `offsets` of the preview.
+    pub(super) apply: Box<dyn FnOnce(Vec<i64>) -> BoxFuture<'static, Answer<Done>> + Send>,
+}
+
+/// An offset that a change sets, or deletes up to.
+pub(super) struct PlannedOffset {
+    pub(super) planned: i64,
+    /// An earlier preview's offset must be in this range.
+    pub(super) possible: RangeInclusive<i64>,
 }
 
 /// Why a draft has no plan.
@@ -94,16 +110,34 @@ impl Plan {
         command: impl Into<Option<CommandLine>>,
         apply: impl Future<Output = Answer<Done>> + Send + 'static,
     ) -> Self {
+        Self::at_offsets(effect, command, Vec::new(), |_| apply)
+    }
+
+    /// A plan whose `apply` gets the offsets that the user has seen, in the order of `offsets`.
+    pub(super) fn at_offsets<F: Future<Output = Answer<Done>> + Send + 'static>(
+        effect: Markup,
+        command: impl Into<Option<CommandLine>>,
+        offsets: Vec<PlannedOffset>,
+        apply: impl FnOnce(Vec<i64>) -> F + Send + 'static,
+    ) -> Self {
         Self {
             effect,
+            figures: Markup::default(),
             command: command.into(),
-            apply: Box::pin(apply),
-            premise: None,
+            premise: 0,
+            offsets,
+            apply: Box::new(|offsets| Box::pin(apply(offsets))),
         }
     }
 
-    /// With a premise, the change is applied only if the dialog has shown this command with this premise (CHANGE-2).
-    pub(super) fn resting_on(self, premise: Option<String>) -> Self {
+    /// Sets the figures.
+    pub(super) fn with_figures(self, figures: Markup) -> Self {
+        Self { figures, ..self }
+    }
+
+    /// Names what the change depends on, and what neither the effect nor the command spells out.
+    pub(super) fn resting_on(self, premise: impl Hash) -> Self {
+        let premise = BuildHasherDefault::<DefaultHasher>::default().hash_one(premise);
         Self { premise, ..self }
     }
 }

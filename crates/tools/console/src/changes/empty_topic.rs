@@ -5,7 +5,7 @@ use std::sync::Arc;
 use admin::topics::Emptying;
 use maud::html;
 
-use super::draft::{Done, Draft, Hold, Plan};
+use super::draft::{Done, Draft, Hold, Plan, PlannedOffset};
 use super::effect::{refused, warning};
 use super::form::Form;
 use super::topics::described;
@@ -30,22 +30,33 @@ async fn plan(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
     let (viewer, name) = (Arc::clone(&visit.viewer), topic.topic.clone());
     let only = form.number::<i32>("partition", "The partition")?;
     let mut brokers = viewer.brokers().await?;
-    let emptying = Emptying::plan(&mut brokers, &topic, only).await?;
+    let denied = format!("Delete on topic {name}");
+    let emptying = Emptying::plan(&mut brokers, &topic, only).await;
+    let mut emptying = emptying.map_err(|error| refused(error, &denied))?;
     let subject = only.map_or_else(|| format!("topic {name}"), |only| format!("partition {only} of {name}"));
     let effect = html! {
-        (warning(html! {
-            "Deletes all records of " (subject) ", at present "
-            @if emptying.records == 0 { "none" } @else { "up to " (format::exact(emptying.records)) }
-            ". This can't be undone."
-        }))
-        p { "The topic and its configuration stay, and offsets go on from where they are. Groups lose what they haven't read." }
+        (warning(html! { "Deletes all records that " (subject) " has now. This can't be undone." }))
+        p { "The topic, its configuration and later records stay, and offsets go on from where they are. Groups lose what they haven't read." }
     };
+    let figures = html! {
+        p { "It has " @if emptying.records == 0 { "no records" } @else { "up to " (format::plural(emptying.records, "record")) } "." }
+    };
+    let offsets = Vec::from_iter(emptying.ends.values().map(|&end| PlannedOffset {
+        planned: end,
+        possible: 0..=end,
+    }));
     let command = CommandLine::new(&viewer, ["topic", "empty"]).name(&name);
-    let plan = Plan::new(effect, command.options("--partition", only).flag("--yes"), async move {
+    let command = command.options("--partition", only).flag("--yes");
+    let plan = Plan::at_offsets(effect, command, offsets, move |shown| async move {
+        emptying
+            .ends
+            .values_mut()
+            .zip(shown)
+            .for_each(|(end, shown)| *end = shown);
         let emptied = emptying.apply(&mut brokers, viewer.connection.timeout_ms()).await;
-        emptied.map_err(|error| refused(error, format!("Delete on topic {name}")))?;
+        emptied.map_err(|error| refused(error, denied))?;
         Ok(Done::at(url::topic(&name), format!("Emptied {subject}")))
     });
     // The topic may have been deleted and created again while the dialog was open.
-    Ok(plan.resting_on(topic.topic_id.clone()))
+    Ok(plan.with_figures(figures).resting_on(&topic.topic_id))
 }

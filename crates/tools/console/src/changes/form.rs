@@ -64,12 +64,6 @@ impl<'a> Form<'a> {
         number.map_err(|_| Hold::Invalid(format!("{subject} isn't a whole number, or is out of range.")))
     }
 
-    /// Whether the field was posted with another value than `value`.
-    pub(super) fn contradicts(&self, key: &str, value: &str) -> bool {
-        let posted = self.posted.and_then(|posted| posted.get(key));
-        posted.is_some_and(|posted| posted != value)
-    }
-
     /// Whether the user has pressed the dialog's button.
     pub(super) fn is_applied(&self) -> bool {
         self.posted.is_some_and(|posted| posted.get(APPLY).is_some())

@@ -1,11 +1,10 @@
 //! Shows a draft as a dialog, and applies its plan.
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-
 use maud::{Markup, Render, html};
 
-use super::draft::{Done, Draft, Hold, Plan};
+use super::draft::{Done, Draft, Hold};
 use super::form::Form;
+use super::seen::{self, SEEN};
 use super::table;
 use crate::audit;
 use crate::problem::Problem;
@@ -16,9 +15,7 @@ use crate::visit::Visit;
 
 /// The field in which the user repeats the name of what is deleted.
 const CONFIRMATION: &str = "confirmation";
-/// The hidden field of a preview, which says what the user has seen. The script renews it with the preview.
-const SEEN: &str = "seen";
-const UNSEEN: &str = "Nothing was changed yet, because the effect wasn't the one shown. Check it above, and try again.";
+const UNSEEN: &str = "Nothing was changed yet, because you haven't seen this plan. Check it above, and confirm again.";
 
 /// The answer to a POST.
 #[derive(Debug)]
@@ -54,23 +51,20 @@ pub(crate) async fn submit(visit: &Visit, fields: &Query) -> Outcome {
 async fn conclude(visit: &Visit, form: &Form<'_>, draft: Draft) -> Outcome {
     let confirmation = draft.confirmation.as_deref().map(format::name);
     let mut error = None;
-    let plan = draft.plan.as_ref().ok();
-    let stamp = plan
-        .filter(|plan| draft.is_dangerous || plan.premise.is_some())
-        .map(stamp);
+    let stamp = draft.plan.as_ref().ok().map(seen::stamp);
     let preview = match draft.plan {
-        Ok(Plan {
-            effect, command, apply, ..
-        }) => {
+        Ok(plan) => {
             if form.is_applied() {
-                let typed = form.text(CONFIRMATION);
-                let result = match confirmation.as_deref().filter(|name| name.trim() != typed) {
-                    Some(name) => Err(Problem::failed(format!("To go on, type the name: {name}"))),
-                    None if stamp.as_ref().is_some_and(|it| form.contradicts(SEEN, it)) => Err(Problem::failed(UNSEEN)),
-                    None => {
-                        let result = apply.await;
+                let lacking = confirmation
+                    .as_deref()
+                    .filter(|name| name.trim() != form.text(CONFIRMATION));
+                let result = match (lacking, seen::confirmed(&plan, form.raw(SEEN))) {
+                    (Some(name), _) => Err(Problem::failed(format!("To go on, type the name: {name}"))),
+                    (None, None) => Err(Problem::failed(UNSEEN)),
+                    (None, Some(offsets)) => {
+                        let result = (plan.apply)(offsets).await;
                         let outcome = result.as_ref().map(|done| done.notice.as_str());
-                        audit::change(visit, &draft.title, command.as_ref(), outcome);
+                        audit::change(visit, &draft.title, plan.command.as_ref(), outcome);
                         result
                     }
                 };
@@ -82,14 +76,17 @@ async fn conclude(visit: &Visit, form: &Form<'_>, draft: Draft) -> Outcome {
                     Err(problem) => error = Some(failure(&problem)),
                 }
             }
-            html! { (effect) @if let Some(command) = command { (ui::command(command)) } }
+            html! { (plan.effect) (plan.figures) @if let Some(command) = plan.command { (ui::command(command)) } }
         }
         Err(hold) => obstacle(&hold, form.is_applied()),
     };
     let confirmation = html! {
         @if let Some(name) = &confirmation {
-            (Field::new(CONFIRMATION, &format!("Type {name} to confirm")).required().focused()
-                .text(form.raw(CONFIRMATION)))
+            // Typing here renews no preview, so another plan can't slip in while the user looks at this field.
+            div data-on-enter {
+                (Field::new(CONFIRMATION, &format!("Type {name} to confirm")).required().focused()
+                    .text(form.raw(CONFIRMATION)))
+            }
         }
     };
     let dialog = Dialog {
@@ -103,13 +100,6 @@ async fn conclude(visit: &Visit, form: &Form<'_>, draft: Draft) -> Outcome {
         is_dangerous: draft.is_dangerous,
     };
     Outcome::Again(dialog.render())
-}
-
-/// Identifies a plan. It leaves out the effect, whose counts move with the cluster.
-fn stamp(plan: &Plan) -> String {
-    let mut hasher = DefaultHasher::new();
-    (plan.command.as_ref().map(ToString::to_string), &plan.premise).hash(&mut hasher);
-    format!("{:x}", hasher.finish())
 }
 
 /// A request that got no answer may have reached the cluster.
@@ -139,17 +129,19 @@ mod tests {
     use std::sync::atomic::{AtomicBool, Ordering};
 
     use super::*;
+    use crate::changes::draft::Plan;
     use crate::command_line::CommandLine;
 
     /// Whether a deletion of `name` has run, and the dialog if it stays open.
     async fn delete(name: &str, posted: Option<&str>, failure: Option<Problem>) -> (bool, String) {
         let visit = Visit::of("/topics?do=delete&apply=1&confirmation=orders");
-        let (posted, has_run) = (posted.map(Query::parse), Arc::new(AtomicBool::new(false)));
+        let has_run = Arc::new(AtomicBool::new(false));
         let flag = Arc::clone(&has_run);
         let plan = Plan::new(html! { "the effect" }, None, async move {
             flag.store(true, Ordering::SeqCst);
             failure.map_or(Ok(Done::here("Deleted")), Err)
         });
+        let posted = posted.map(|fields| Query::parse(format!("{fields}&seen={}", seen::stamp(&plan))));
         let draft = Draft::new("Delete", "Delete", html! {}, Ok(plan)).confirmed_by(name);
         let shown = match conclude(&visit, &Form::new(&visit.url, posted.as_ref()), draft).await {
             Outcome::Done { next, notice } => format!("{notice} {next}"),
@@ -174,34 +166,32 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_loss_is_applied_only_after_its_own_preview() {
+    async fn every_change_is_applied_only_after_its_own_preview() {
         let visit = Visit::of("/topics?do=change");
-        let post = async |value: &str, premise: Option<&str>, posted: &str| {
+        let post = async |[effect, value, premise]: [&str; 3], posted: &str| {
             let command = CommandLine::new(&visit.viewer, ["topic", "alter"]).name(value);
-            let plan = Plan::new(html! {}, command, async { Ok(Done::here("Changed")) });
-            let draft = Draft::new("", "", html! {}, Ok(plan.resting_on(premise.map(str::to_owned))));
+            let plan = Plan::new(html! { (effect) }, command, async { Ok(Done::here("Changed")) });
+            let draft = Draft::new("", "", html! {}, Ok(plan.resting_on(premise)));
             match conclude(&visit, &Form::new(&visit.url, Some(&Query::parse(posted))), draft).await {
                 Outcome::Done { .. } => None,
                 Outcome::Again(dialog) => Some(dialog.into_string()),
             }
         };
-        let preview = post("7d", Some("id 1"), "").await.unwrap();
+        let shown = ["adds 1", "7d", "id 1"];
+        let preview = post(shown, "").await.unwrap();
         let (_, seen) = preview.split_once(r#"name="seen" value=""#).unwrap();
         let applied = format!("apply=1&seen={}", seen.split('"').next().unwrap());
-        assert_eq!(post("7d", Some("id 1"), &applied).await, None);
-        for (value, premise, posted) in [
-            ("7", "id 1", &*applied),
-            ("7d", "id 2", &applied),
-            ("7d", "id 1", "apply=1&seen="),
+        assert_eq!(post(shown, &applied).await, None);
+        for (plan, posted) in [
+            (["adds 2", "7d", "id 1"], &*applied),
+            (["adds 1", "7", "id 1"], &applied),
+            (["adds 1", "7d", "id 2"], &applied),
+            (shown, "apply=1&seen="),
+            (shown, "apply=1"),
         ] {
-            let dialog = post(value, Some(premise), posted).await.unwrap();
+            let dialog = post(plan, posted).await.unwrap();
             assert!(dialog.contains("Nothing was changed yet"), "{dialog}");
         }
-        assert_eq!(
-            post("8d", None, &applied).await,
-            None,
-            "a harmless change needn't wait for its preview"
-        );
     }
 
     #[tokio::test]

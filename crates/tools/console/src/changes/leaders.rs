@@ -1,14 +1,16 @@
 //! Gives each partition's leadership back to its preferred replica.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use admin::dry_run::preferred_elections;
+use admin::groups::TopicPartition;
 use admin::partitions::{Election, ElectionType, elect_leaders};
-use admin::topics::PartitionDescription;
+use admin::topics::TopicDescription;
 use maud::html;
 
 use super::draft::{Done, Draft, Hold, Plan};
-use super::effect::refused;
+use super::effect::{refused, unless_checked};
 use super::form::Form;
 use crate::command_line::CommandLine;
 use crate::problem::Problem;
@@ -18,9 +20,11 @@ use crate::visit::Visit;
 /// What an election of all preferred replicas would do.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Shift {
+    /// The partitions that would get a new leader.
+    places: Vec<TopicPartition>,
     /// The number of partitions that each broker would lead in addition.
     gains: BTreeMap<i32, usize>,
-    /// The partitions whose preferred replica is out of sync.
+    /// The partitions whose preferred replica can't take over.
     blocked: usize,
 }
 
@@ -32,24 +36,35 @@ pub(super) async fn elect(visit: &Visit, _: &Form<'_>) -> Draft {
 async fn plan(visit: &Visit) -> Result<Plan, Hold> {
     let viewer = Arc::clone(&visit.viewer);
     let sample = viewer.sampler.latest().await?;
-    let Shift { gains, blocked } = Shift::of(sample.topics().iter().flat_map(|topic| &topic.partitions));
-    let moving: usize = gains.values().sum();
+    let electable = preferred_elections(&mut *viewer.brokers().await?).await;
+    let electable = electable.map_err(|error| refused(error, "Alter on the cluster"))?;
+    let electable = electable.map(BTreeSet::from_iter);
+    let Shift { places, gains, blocked } = Shift::of(sample.topics(), electable.as_ref());
+    let blocked = (blocked > 0).then(|| {
+        format!(
+            " The preferred replica can't take over in {}.",
+            format::plural(blocked, "partition")
+        )
+    });
+    if places.is_empty() {
+        return Err(Hold::Incomplete(format!(
+            "No leader would move.{}",
+            blocked.unwrap_or_default()
+        )));
+    }
     let effect = html! {
-        @if moving > 0 {
-            p { "Moves " (format::plural(moving, "leader")) ". Clients follow at once, and no records are copied." }
-            @let gains = gains.iter().map(|(id, gain)| (format!("Broker {id}"), html! { "leads " (gain) " more" }));
-            (ui::facts(gains))
-        } @else {
-            p { "No leader would move." }
+        p {
+            "Moves " (format::plural(places.len(), "leader")) ". Clients follow at once, and no records are copied."
+            (blocked.unwrap_or_default())
         }
-        @if blocked > 0 {
-            p.muted { "The preferred replica is out of sync in " (format::plural(blocked, "partition")) "." }
-        }
+        (ui::facts(gains.iter().map(|(id, gain)| (format!("Broker {id}"), html! { "leads " (gain) " more" }))))
+        (unless_checked(electable.is_some()))
     };
+    let premise = places.clone();
     let command = CommandLine::new(&viewer, ["cluster", "elect"]);
-    Ok(Plan::new(effect, command, async move {
+    let plan = Plan::new(effect, command, async move {
         let (mut brokers, timeout_ms) = (viewer.brokers().await?, viewer.connection.timeout_ms());
-        let elections = elect_leaders(&mut brokers, ElectionType::Preferred, None, timeout_ms).await;
+        let elections = elect_leaders(&mut brokers, ElectionType::Preferred, Some(&places), timeout_ms).await;
         let (mut moved, mut failures) = (0, Vec::new());
         for (_, election) in elections.map_err(|error| refused(error, "Alter on the cluster"))? {
             match election {
@@ -64,23 +79,32 @@ async fn plan(visit: &Visit) -> Result<Plan, Hold> {
         };
         let failed = format::plural(failures.len(), "election");
         Err(Problem::failed(format!("{notice}, but {failed} failed:\n{first:#}")))
-    }))
+    });
+    Ok(plan.resting_on(premise))
 }
 
 impl Shift {
-    fn of<'a>(partitions: impl Iterator<Item = &'a PartitionDescription>) -> Self {
+    /// `electable` is the cluster's answer. Without one, every preferred replica in the ISR counts.
+    fn of(topics: &[TopicDescription], electable: Option<&BTreeSet<TopicPartition>>) -> Self {
         let mut shift = Self::default();
-        for partition in partitions {
-            match partition
+        for (topic, partition) in topics
+            .iter()
+            .flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)))
+        {
+            let Some(first) = partition
                 .replicas
                 .first()
                 .filter(|first| partition.leader != Some(**first))
-            {
-                Some(first) if partition.isr.contains(first) && !partition.offline_replicas.contains(first) => {
-                    *shift.gains.entry(*first).or_default() += 1;
-                }
-                Some(_) => shift.blocked += 1,
-                None => {}
+            else {
+                continue;
+            };
+            let place = (topic.topic.clone(), partition.partition);
+            let is_in_sync = partition.isr.contains(first) && !partition.offline_replicas.contains(first);
+            if electable.map_or(is_in_sync, |all| all.contains(&place)) {
+                *shift.gains.entry(*first).or_default() += 1;
+                shift.places.push(place);
+            } else {
+                shift.blocked += 1;
             }
         }
         shift
@@ -90,20 +114,19 @@ impl Shift {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sampler::fixture::topic;
 
     #[test]
-    fn only_a_preferred_replica_in_sync_takes_over() {
-        let partitions = [(1, vec![1, 2]), (2, vec![1, 2]), (2, vec![2])].map(|(leader, isr)| PartitionDescription {
-            partition: 0,
-            leader: Some(leader),
-            leader_epoch: 0,
-            replicas: vec![1, 2],
-            isr,
-            elr: None,
-            last_known_elr: None,
-            offline_replicas: Vec::new(),
-        });
-        let Shift { gains, blocked } = Shift::of(partitions.iter());
-        assert_eq!((gains, blocked), ([(1, 1)].into(), 1));
+    fn only_a_preferred_replica_that_the_cluster_would_elect_takes_over() {
+        let topics = [topic(
+            "t",
+            &[(1, &[1, 2], &[1, 2]), (2, &[1, 2], &[1, 2]), (2, &[1, 2], &[2])],
+        )];
+        let Shift { places, gains, blocked } = Shift::of(&topics, None);
+        assert_eq!(
+            (places, gains, blocked),
+            (vec![("t".to_owned(), 1)], [(1, 1)].into(), 1)
+        );
+        assert_eq!(Shift::of(&topics, Some(&BTreeSet::new())).blocked, 2);
     }
 }

@@ -5,7 +5,9 @@
 //!
 //! CHANGE-1: only a POST with the field `apply` starts that future, and only if changes are turned on.
 //!
-//! CHANGE-2: a change that loses something is applied only after its own preview, not after that of earlier values.
+//! CHANGE-2: every change is applied only if the dialog has shown its plan. `seen` has the mechanism.
+//!
+//! CHANGE-3: a plan comes from the cluster, through `validate_only` or `admin::dry_run`, wherever the cluster can tell.
 
 mod acls;
 mod balance;
@@ -21,6 +23,7 @@ mod groups;
 mod leaders;
 mod produce;
 mod register_schema;
+mod seen;
 mod send_again;
 mod table;
 mod topics;

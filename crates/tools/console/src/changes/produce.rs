@@ -72,7 +72,15 @@ async fn plan(visit: &Visit, form: &Form<'_>, key: &Encoding<'_>, value: &Encodi
     let (viewer, topic) = (Arc::clone(&visit.viewer), described(visit, form).await?);
     let mut entered = Entered::of(form)?;
     let record = entered.clone().into_record(key, value).await?;
-    let delivery = Delivery::plan(&viewer, form, &topic, record.clone(), entered.partition).await?;
+    let delivery = Delivery::plan(
+        &viewer,
+        form,
+        &topic,
+        record.clone(),
+        Compression::None,
+        entered.partition,
+    )
+    .await?;
     // The command places a record as Java's client does, except for a tombstone in a compacted topic.
     if let (Some(key), None) = (&record.key, entered.partition) {
         let by_command = Partitioner::Murmur2.partition(key, topic.partitions.len());
@@ -106,11 +114,7 @@ async fn plan(visit: &Visit, form: &Form<'_>, key: &Encoding<'_>, value: &Encodi
     }
     // `--partition` takes only one.
     let command = entered.command(line).filter(|_| delivery.partitions.len() == 1);
-    let mut premise = delivery.premise();
-    if doubt.is_some() {
-        premise.get_or_insert_default().push_str(" unknown schema");
-    }
-    Ok(Plan::new(effect, command, delivery.send(viewer, Compression::None)).resting_on(premise))
+    Ok(delivery.into_plan(viewer, effect, command))
 }
 
 impl Entered {

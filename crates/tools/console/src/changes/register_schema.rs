@@ -14,7 +14,6 @@ use super::draft::{Done, Draft, Hold, Plan};
 use super::effect::{refused, warning};
 use super::form::Form;
 use crate::command_line::CommandLine;
-use crate::pages::access::words::capitalized;
 use crate::pages::schemas::{TYPES, changed_lines};
 use crate::problem::{Answer, Problem};
 use crate::rights::Rights;
@@ -66,7 +65,7 @@ async fn latest_of(registry: &Registry, subject: &str) -> Answer<Option<Version>
         return Ok(None);
     }
     match registry.version(subject, None).await {
-        Err(error) if RegistryError::status_of(&error) == Some(404) => Ok(None),
+        Err(error) if RegistryError::is_missing(&error) => Ok(None),
         found => Ok(Some(found?)),
     }
 }
@@ -145,7 +144,7 @@ impl Candidate {
             @if self.checked.first { (ui::note(Tone::Good, "The schema is valid, and becomes the subject's first version.")) }
             @else if self.level == "NONE" { (warning(format!("Not checked. {level}"))) }
             @else { (ui::note(Tone::Good, format!("Compatible. {level}"))) }
-            @for text in &self.checked.warnings { (warning(html! { p { (format::prose(&capitalized(text))) } })) }
+            @for text in &self.checked.warnings { (warning(html! { p { (format::prose(text)) } })) }
         };
         let file = match Format::named(&self.definition.schema_type) {
             Some(Format::Protobuf) => "schema.proto",
@@ -158,7 +157,7 @@ impl Candidate {
         let command = command.options("--reference", self.definition.references.iter().map(reference_text));
         // Producers may use a version at once. So the user must have seen this text against this version (CHANGE-2).
         let premise = format!("{:?} {} {}", self.latest, self.level, self.definition.schema.trim());
-        Ok(Plan::new(effect, command, self.register(viewer)).resting_on(Some(premise)))
+        Ok(Plan::new(effect, command, self.register(viewer)).resting_on(premise))
     }
 
     async fn register(self, viewer: Arc<Viewer>) -> Answer<Done> {

@@ -55,11 +55,6 @@ async fn plan(visit: &Visit, form: &Form<'_>, target: &str) -> Result<Plan, Hold
         return Err(Hold::Incomplete("Enter a topic.".to_owned()));
     }
     let topic = described_by_name(visit, form, target).await?;
-    if topic.internal {
-        return Err(Hold::Invalid(format!(
-            "{target} is an internal topic. Only brokers write to it."
-        )));
-    }
     let stored = record_at(visit, form.subject("topic"), form.subject("source")).await?;
     let copy = copy_of(&stored.record)?;
     let (header_count, origin) = (copy.headers.len(), origin_of(&copy).filter(|origin| origin != target));
@@ -68,12 +63,14 @@ async fn plan(visit: &Visit, form: &Form<'_>, target: &str) -> Result<Plan, Hold
     let subject = format!("{target}-value");
     let is_plain = copy.value.as_ref().is_some_and(|value| split(value, None).is_none())
         && copy.headers.iter().all(|header| header.key != VALUE_HEADER.as_bytes());
-    let lacks_schema = is_plain
-        && matches!(
-            Presence::of(&visit.viewer, form, &subject).await,
-            Presence::Present { .. }
-        );
-    let delivery = Delivery::plan(&visit.viewer, form, &topic, copy, partition).await?;
+    let presence = if is_plain {
+        Presence::of(&visit.viewer, form, &subject).await
+    } else {
+        Presence::Absent
+    };
+    // A large record may fit the topic's limit only when it is compressed.
+    let compression = stored.batch.compression().unwrap_or(Compression::None);
+    let delivery = Delivery::plan(&visit.viewer, form, &topic, copy, compression, partition).await?;
     let effect = html! {
         (delivery.effect)
         p {
@@ -81,15 +78,15 @@ async fn plan(visit: &Visit, form: &Form<'_>, target: &str) -> Result<Plan, Hold
             ". It gets the present time, and in a compacted topic it becomes the key's newest record."
         }
         @if let Some(origin) = origin { p.muted { "A header says that this is a dead letter from " code { (format::name(&origin)) } "." } }
-        @if lacks_schema { (unreadable(&subject)) }
+        @if let Presence::Present { .. } = presence { (unreadable(&subject)) }
+        @if let Presence::Unknown(why) = &presence {
+            (warning(format::prose(&format!("The topic's schema couldn't be looked up, and the copy has none. {why}"))))
+        }
         @if stored.standing != Standing::Committed {
             (warning("The record's transaction isn't known to be committed. All consumers will get the copy."))
         }
     };
-    // A large record may fit the topic's limit only when it is compressed.
-    let compression = stored.batch.compression().unwrap_or(Compression::None);
-    let premise = delivery.premise();
-    Ok(Plan::new(effect, None, delivery.send(Arc::clone(&visit.viewer), compression)).resting_on(premise))
+    Ok(delivery.into_plan(Arc::clone(&visit.viewer), effect, None))
 }
 
 /// The copy has the present time, because retention could delete one with the old time at once.

@@ -5,6 +5,7 @@ use std::num::NonZero;
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin::dry_run;
 use admin::error_advice::accepted;
 use admin::mirrors::check_no_group_has_moved;
 use admin::topics::{Deletion, TopicDescription, check_room, creatable_topic, deletion_warning, describe_one};
@@ -14,7 +15,7 @@ use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics_response::CreatableTopicResult;
 
 use super::draft::{Done, Draft, Hold, Plan};
-use super::effect::{refused, warning};
+use super::effect::{refused, unless_checked, warning};
 use super::form::Form;
 use crate::command_line::CommandLine;
 use crate::problem::{Answer, Problem};
@@ -156,9 +157,10 @@ pub(super) async fn add_partitions(visit: &Visit, form: &Form<'_>) -> Draft {
     let now = topic.as_ref().ok().map(|topic| topic.partitions.len().to_string());
     let field = Field::new("partitions", "Partitions in total").required();
     let fields = field.number(form.text_or("partitions", now.as_deref().unwrap_or_default()));
-    let plan = topic
-        .map_err(Hold::from)
-        .and_then(|topic| plan_growth(visit, form, &topic));
+    let plan = match topic {
+        Ok(topic) => plan_growth(visit, form, &topic).await,
+        Err(problem) => Err(problem.into()),
+    };
     Draft::new(
         format!("Add partitions to {}", form.subject("topic")),
         "Add",
@@ -167,7 +169,7 @@ pub(super) async fn add_partitions(visit: &Visit, form: &Form<'_>) -> Draft {
     )
 }
 
-fn plan_growth(visit: &Visit, form: &Form<'_>, topic: &TopicDescription) -> Result<Plan, Hold> {
+async fn plan_growth(visit: &Visit, form: &Form<'_>, topic: &TopicDescription) -> Result<Plan, Hold> {
     let before = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     let count = form.number::<i32>("partitions", "The number of partitions")?;
     let count = count.filter(|count| *count > before).ok_or_else(|| {
@@ -181,12 +183,18 @@ fn plan_growth(visit: &Visit, form: &Form<'_>, topic: &TopicDescription) -> Resu
     };
     let (viewer, name) = (Arc::clone(&visit.viewer), topic.topic.clone());
     let command = CommandLine::new(&viewer, ["topic", "alter"]).name(&name);
-    Ok(Plan::new(effect, command.option("--partitions", count), async move {
-        let (mut cluster, timeout_ms) = (viewer.any_broker().await?, viewer.connection.timeout_ms());
-        let added = admin::topics::add_partitions(&mut cluster, &name, count, timeout_ms, false).await;
-        added.map_err(|error| refused(error, format!("Alter on topic {name}")))?;
+    send_growth(&viewer, &name, count, true).await?;
+    let plan = Plan::new(effect, command.option("--partitions", count), async move {
+        send_growth(&viewer, &name, count, false).await?;
         Ok(Done::here(format!("Topic {name} has {count} partitions")))
-    }))
+    });
+    Ok(plan.resting_on(&topic.topic_id))
+}
+
+async fn send_growth(viewer: &Viewer, name: &str, count: i32, validate_only: bool) -> Answer<()> {
+    let (mut cluster, timeout_ms) = (viewer.any_broker().await?, viewer.connection.timeout_ms());
+    let added = admin::topics::add_partitions(&mut cluster, name, count, timeout_ms, validate_only).await;
+    added.map_err(|error| refused(error, format!("Alter on topic {name}")))
 }
 
 /// `delete-topic`.
@@ -210,10 +218,19 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
         Hold::Invalid("Groups may have moved to this mirrored topic, and would lose their offsets. `klamm topic delete` shows how to keep them.".to_owned())
     })?;
     let mut brokers = viewer.brokers().await?;
+    let is_checked = dry_run::topic_deletion(&mut brokers, &name).await;
+    let is_checked = is_checked.map_err(|error| refused(error, format!("Delete on topic {name}")))?;
     check_room(&mut brokers, std::slice::from_mut(&mut deletion)).await;
-    // While the dialog was open, the topic may have been created again, or the way back may have closed.
-    let premise = format!("{:?} {} {:?}", deletion.id, deletion.keep_ms, deletion.without_room);
-    let effect = loss(&topic, &deletion, records, readers.unwrap_or(0));
+    let effect = html! { (loss(&topic, &deletion)) (unless_checked(is_checked)) };
+    // Markers and compacted records also have offsets.
+    let figures = html! {
+        @if let Some(records) = records {
+            p {
+                "It has " @if records == 0 { "no records" } @else { "up to " (format::plural(records, "record")) }
+                @if let Some(readers @ 1..) = readers { ", and offsets of " (format::plural(readers, "group")) } "."
+            }
+        }
+    };
     let command = CommandLine::new(&viewer, ["topic", "delete"])
         .name(&name)
         .options("--id", deletion.id);
@@ -223,20 +240,13 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
         deleted.map_err(|error| refused(error, format!("Delete on topic {name}")))?;
         Ok(Done::at(Url::parse("/topics"), format!("Deleted topic {name}")))
     });
-    Ok(plan.resting_on(Some(premise)))
+    Ok(plan.with_figures(figures))
 }
 
-/// The number of records is an upper bound, because markers and compacted records also have offsets.
-fn loss(topic: &TopicDescription, deletion: &Deletion, records: Option<i64>, readers: usize) -> Markup {
+fn loss(topic: &TopicDescription, deletion: &Deletion) -> Markup {
     html! {
         (warning(html! {
-            "Deletes " (format::plural(topic.partitions.len(), "partition"))
-            @match records {
-                Some(0) => { " without records." }
-                Some(records) => { " with up to " (format::plural(records, "record")) "." }
-                None => { " with all records." }
-            }
-            @if readers > 0 { " The offsets of " (format::plural(readers, "group")) " in it are deleted, too." }
+            "Deletes " (format::plural(topic.partitions.len(), "partition")) " with all records and groups' offsets."
             @if deletion.keep_ms == 0 { " This can't be undone." }
         }))
         @if let Some(text) = deletion.room_warning() { (warning(text)) } @else if deletion.keep_ms > 0 {

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use terminal::pair::parse_config;
 
 use super::draft::{Done, Draft, Hold, Plan};
-use super::effect::{refused, warning};
+use super::effect::{consent, refused, warning};
 use super::form::Form;
 use crate::command_line::CommandLine;
 use crate::problem::Problem;
@@ -29,18 +29,20 @@ pub(super) async fn undelete_topic(visit: &Visit, form: &Form<'_>) -> Draft {
         .unwrap_or(old_name);
     let mut doubts = Doubts::default();
     let plan = plan(visit, form, name, &mut doubts).await;
-    let choice = |key: &str, label: &str| checkbox(key, label, form.is_on(key));
+    let choice = |key: &str, label: &str| consent(form, key, label);
     let fields = html! {
         (Field::new("as", "Name").placeholder(old_name).text(form.text("as")))
         (Field::new("configs", "Other configs").placeholder("As before the deletion")
             .hint("One key=value in each line. The topic's retention acts at once, unless you set retention.ms=-1.").area(form.raw("configs"), 2))
-        (choice("replace", "Set a newer topic aside"))
+        (checkbox("replace", "Set a newer topic aside", form.is_on("replace")))
+    };
+    let consents = html! {
         @if !doubts.losses.is_empty() { (choice("loss", "Accept that records may be missing")) }
         @if !doubts.open_transactions.is_empty() { (choice("transactions", "Accept the open transactions")) }
         @if !doubts.new_readers.is_empty() { (choice("readers", "Accept the new readers")) }
         @if !doubts.running_groups.is_empty() { (choice("groups", "Accept that running groups may skip records")) }
     };
-    Draft::new(format!("Undelete topic {old_name}"), "Undelete", fields, plan)
+    Draft::new(format!("Undelete topic {old_name}"), "Undelete", fields, plan).with_context(consents)
 }
 
 async fn find(visit: &Visit, form: &Form<'_>, name: &str) -> Result<DeletedTopic, Hold> {
@@ -87,7 +89,7 @@ async fn plan(visit: &Visit, form: &Form<'_>, name: &str, doubts: &mut Doubts) -
     let risks = doubts.lines().join("\n");
     if doubts.check(accepted).is_err() {
         let advice = if doubts.expiring.is_empty() {
-            "accept this"
+            "tick the boxes above"
         } else {
             "set retention.ms under Other configs"
         };
@@ -128,7 +130,7 @@ async fn plan(visit: &Visit, form: &Form<'_>, name: &str, doubts: &mut Doubts) -
         .flag_if("--accept-open-transactions", accepted.open_transactions)
         .flag_if("--accept-new-readers", accepted.new_readers)
         .flag_if("--accept-running-groups", accepted.running_groups);
-    let plan = Plan::new(effect, command, async move {
+    Ok(Plan::new(effect, command, async move {
         let done = undeletion.apply(&mut brokers, accepted).await?;
         if !done.unfinished.is_empty() {
             return Err(Problem::failed(format!(
@@ -140,9 +142,7 @@ async fn plan(visit: &Visit, form: &Form<'_>, name: &str, doubts: &mut Doubts) -
             url::topic(&done.topic),
             format!("Undeleted topic {}", done.topic),
         ))
-    });
-    // The user's word holds only for the risks and the newer topic that the dialog has shown.
-    Ok(plan.resting_on(Some(format!("{replaced:?} {risks}"))))
+    }))
 }
 
 fn readers(acls: &[String]) -> Markup {

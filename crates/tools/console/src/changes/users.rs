@@ -11,12 +11,12 @@ use sasl::Secret;
 use sasl::scram::ScramMechanism;
 
 use super::draft::{Done, Draft, Hold, Plan};
-use super::effect::{refused, warning};
+use super::effect::{consent, refused, warning};
 use super::form::Form;
 use crate::command_line::CommandLine;
 use crate::pages::access::Rules;
 use crate::problem::{Answer, Problem};
-use crate::ui::form::{Field, checkbox};
+use crate::ui::form::Field;
 use crate::ui::format;
 use crate::viewer::Viewer;
 use crate::visit::Visit;
@@ -31,9 +31,9 @@ pub(super) async fn create(visit: &Visit, form: &Form<'_>) -> Draft {
             (Field::new("password", "Password").required().password("new-password"))
             (Field::new("repeated", "The password again").required().password("new-password"))
         }
-        @if grants > 0 { (checkbox("keep-acls", "Give the user the ACLs of its name", form.is_on("keep-acls"))) }
     };
-    Draft::new("Create a user", "Create", fields, plan)
+    let keeping = html! { @if grants > 0 { (consent(form, "keep-acls", "Give the user the ACLs of its name")) } };
+    Draft::new("Create a user", "Create", fields, plan).with_context(keeping)
 }
 
 async fn plan_creation(visit: &Visit, form: &Form<'_>, grants: &mut usize) -> Result<Plan, Hold> {
@@ -96,9 +96,10 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
     let grants = grants.map_err(|error| Hold::Invalid(format!("Use `klamm user delete`, because {error}.")))?;
     let effect = html! {
         p {
-            "The user can't log in with a password any more. Its connections and delegation tokens end, and its quotas stay."
+            "The user can't log in with a password any more. Its quotas stay."
             @if grants > 0 { " This also removes its " (format::plural(grants, "ACL")) " with ALLOW." }
         }
+        (warning("Klamm cuts the user's open connections at once, and ends its delegation tokens. Apache Kafka keeps both."))
         @if viewer.user.as_ref() == Some(&name) { (warning("You are signed in as this user, and will be locked out.")) }
     };
     let command = CommandLine::new(&viewer, ["user", "delete"]).name(&name);

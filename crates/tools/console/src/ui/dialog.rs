@@ -6,6 +6,10 @@ use super::{Icon, Tone, format, note};
 use crate::url::{DIALOG, Url};
 use crate::visit::Visit;
 
+/// What the script shows if the change gets no answer.
+const NO_ANSWER: &str =
+    "The console hasn't answered, so the result is unknown. Look at the cluster before you repeat the change.";
+
 fn dialog_url(visit: &Visit, change: &str, parameters: &[(&str, &str)]) -> Url {
     let url = visit.url.page().with(DIALOG, change);
     parameters.iter().fold(url, |url, (key, value)| url.with(key, value))
@@ -58,9 +62,8 @@ impl Render for Dialog<'_> {
                     (self.fields)
                     div.stack #preview aria-live="polite" { (self.preview) }
                     (self.confirmation)
-                    @if let Some(error) = self.error {
-                        div role="alert" { (note(Tone::Bad, html! { p.lines { (format::prose(error)) } })) }
-                    }
+                    div #failure { @if let Some(error) = self.error { (alert(error)) } }
+                    template { (alert(NO_ANSWER)) }
                     div.buttons {
                         button.primary.danger[self.is_dangerous] name="apply" value="1" { (self.verb) }
                         noscript { button formnovalidate { "Preview" } }
@@ -70,6 +73,10 @@ impl Render for Dialog<'_> {
             }
         }
     }
+}
+
+fn alert(text: &str) -> Markup {
+    html! { div role="alert" { (note(Tone::Bad, html! { p.lines { (format::prose(text)) } })) } }
 }
 
 /// The side panel that `url` opens. `buttons` stand beside its title.

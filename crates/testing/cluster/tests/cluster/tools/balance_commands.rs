@@ -205,7 +205,7 @@ fn a_plan_needs_describe_and_a_job_needs_alter_also_in_the_console() {
     let console = ConsoleProcess::start(&cluster.bootstrap(), &["--write"]).unwrap();
     let apply = |job: &str| {
         let path = format!("/nodes?do={job}&broker=1");
-        console.visitor().post(&path, &[("apply", "1")]).unwrap()
+        console.visitor().change(&path, &[]).unwrap()
     };
     assert_eq!(apply("cordon").status, 303);
 

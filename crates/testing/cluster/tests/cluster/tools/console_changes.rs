@@ -78,12 +78,12 @@ fn state(cluster: &Cluster, probe: &str, name: &str) -> String {
     Vec::from_iter(lines).join("\n").replace(name, "NAME")
 }
 
-fn post(visitor: &mut Visitor, (query, fields, _): Step, name: &str, button: &str) -> Reply {
+fn post(visitor: &mut Visitor, (query, fields, _): Step, name: &str, is_applied: bool) -> Reply {
     let values = Vec::from_iter(fields.iter().map(|(key, value)| (*key, value.replace("NAME", name))));
-    let mut fields = Vec::from_iter(values.iter().map(|(key, value)| (*key, value.as_str())));
-    fields.push((button, "1"));
+    let fields = Vec::from_iter(values.iter().map(|(key, value)| (*key, value.as_str())));
     let path = format!("/topics?do={}", query.replace("NAME", name));
-    let reply = visitor.post(&path, &fields).unwrap();
+    let send = if is_applied { Visitor::change } else { Visitor::post };
+    let reply = send(visitor, &path, &fields).unwrap();
     assert!(!reply.body.contains(PASSWORD), "{query}");
     reply
 }
@@ -114,10 +114,10 @@ fn each_dialog_does_what_its_command_line_does() {
             }
         }
         let before = state(&cluster, probe, BY_SHELL);
-        let line = command_in(&cluster, &post(&mut visitor, step, BY_SHELL, "preview"));
+        let line = command_in(&cluster, &post(&mut visitor, step, BY_SHELL, false));
         assert_eq!(state(&cluster, probe, BY_SHELL), before, "the preview of {query}");
         shell(&cluster, &line).expect(&line);
-        let applied = post(&mut visitor, step, BY_DIALOG, "apply");
+        let applied = post(&mut visitor, step, BY_DIALOG, true);
         assert_eq!(applied.status, 303, "{query}: {}", applied.body);
         wait_until(&format!("the same effect of {query} and {line}"), 30, || {
             let [one, other] = [BY_DIALOG, BY_SHELL].map(|name| state(&cluster, probe, name));
@@ -130,9 +130,4 @@ fn each_dialog_does_what_its_command_line_does() {
             assert_eq!(left, 8, "seven ACLs of the roles and two denials, less one");
         }
     }
-    // With one node, there is no leader to move.
-    let election = ("elect-leaders", &[][..], "");
-    let line = command_in(&cluster, &post(&mut visitor, election, "", "preview"));
-    shell(&cluster, &line).unwrap();
-    assert_eq!(post(&mut visitor, election, "", "apply").status, 303);
 }

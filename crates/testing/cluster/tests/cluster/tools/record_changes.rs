@@ -43,11 +43,12 @@ fn a_tombstone_goes_to_each_partition_with_its_key() {
     let fields = [("key", "c7"), ("tombstone", "1")];
     // The search for the key has a time limit, which a busy machine may reach. `seen` then prevents the change.
     wait_until("the tombstones of a complete search", 60, || {
-        let preview = visitor.post(path, &fields)?.body;
-        anyhow::ensure!(preview.contains("to partitions 0, 1, where the key is"), "{preview}");
-        let (_, rest) = preview.split_once(r#"name="seen" value=""#).unwrap();
-        let seen = rest.split('"').next().unwrap();
-        let applied = visitor.post(path, &[fields[0], fields[1], ("seen", seen), ("apply", "1")])?;
+        let preview = visitor.post(path, &fields)?;
+        anyhow::ensure!(
+            preview.body.contains("to partitions 0, 1, where the key is"),
+            "{preview:?}"
+        );
+        let applied = visitor.confirm(path, &fields, &preview)?;
         Ok((applied.status == 303).then_some(()))
     })
     .unwrap();
@@ -74,7 +75,7 @@ fn a_dead_letter_is_sent_again_and_its_topic_is_emptied() {
 
     let console = ConsoleProcess::start(&cluster.bootstrap(), &["--write"]).unwrap();
     let (mut visitor, path) = (console.visitor(), "/topics?do=send-again&topic=dead&source=1-0");
-    let mut send = |target: &str| visitor.post(path, &[("target", target), ("apply", "1")]).unwrap();
+    let mut send = |target: &str| visitor.change(path, &[("target", target)]).unwrap();
     assert!(send("ordres").body.contains("There is no topic ordres"));
     assert_eq!(send("orders").status, 303);
     assert!(send("dead").header("location").unwrap().ends_with("record=1-1"));

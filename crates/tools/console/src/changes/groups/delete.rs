@@ -33,13 +33,14 @@ async fn plan(visit: &Visit, form: &Form<'_>, name: &str) -> Result<Plan, Hold> 
     }
     let line = CommandLine::new(&visit.viewer, ["group", "delete"]).name(name);
     let (viewer, name) = (Arc::clone(&visit.viewer), name.to_owned());
-    Ok(Plan::new(effect(places), line, async move {
+    let plan = Plan::new(effect(places), line, async move {
         let shown = format::name(&name).into_owned();
         let mut brokers = viewer.brokers().await?;
         let deleted = admin::groups::delete_group(&mut brokers, &name).await;
         deleted.map_err(|error| refused(error, format!("Delete on group {shown}")))?;
         Ok(Done::at(Url::parse("/groups"), format!("Deleted group {shown}")))
-    }))
+    });
+    Ok(plan.resting_on(places))
 }
 
 fn effect(places: &[TopicPartition]) -> Markup {

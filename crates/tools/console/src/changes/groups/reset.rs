@@ -6,13 +6,15 @@ use admin::groups::{Reset, ResetPartition, ResetPlan, ResetTarget};
 use admin::words::utc_text;
 use maud::{Markup, html};
 use terminal::duration::parse_duration;
+use terminal::point_in_time::age_in;
 
 use super::subject::subject;
-use crate::changes::draft::{Done, Draft, Hold, Plan};
+use crate::changes::draft::{Done, Draft, Hold, Plan, PlannedOffset};
 use crate::changes::effect::{refused, warning};
 use crate::changes::form::Form;
 use crate::command_line::CommandLine;
-use crate::problem::Problem;
+use crate::pages::access::words::capitalized;
+use crate::problem::{Answer, Problem};
 use crate::ui::form::Field;
 use crate::ui::{Column, Table, format, zone};
 use crate::url::Url;
@@ -20,6 +22,7 @@ use crate::visit::Visit;
 
 /// The preview lists this many partitions. Its sums cover all.
 const ROWS_MAX: usize = 50;
+const WARNINGS_MAX: usize = 3;
 /// The choices. Each that needs a value has a field of the same name, which `groups.css` shows only when it is chosen.
 const TARGETS: [(&str, &str); 6] = [
     ("earliest", "Earliest: the oldest record"),
@@ -79,7 +82,7 @@ async fn plan(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
     };
     let shown = format::name(&reset.group).into_owned();
     let mut brokers = visit.viewer.brokers().await?;
-    let mut plan = reset.plan(&mut brokers).await.map_err(|error| match error.into() {
+    let plan = reset.plan(&mut brokers).await.map_err(|error| match error.into() {
         Problem::Failed(text) => Hold::Invalid(sentence(&text)),
         problem => problem
             .needing(format!("Describe on group {shown} and its topics"))
@@ -89,14 +92,59 @@ async fn plan(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
         return Err(Hold::Incomplete("The group has no offsets to reset.".to_owned()));
     }
     let line = command(CommandLine::new(&visit.viewer, ["group", "reset-offsets"]), &reset);
-    let (effect, viewer) = (effect(&plan, Some(reset.target)), Arc::clone(&visit.viewer));
-    Ok(Plan::new(effect, line, async move {
+    let viewer = Arc::clone(&visit.viewer);
+    let target = html! {
+        @if let ResetTarget::Timestamp(ms) = reset.target {
+            p { "To the first record since " (format::exact_time(ms)) " (" (zone::label()) ")." }
+        }
+    };
+    Ok(offsets_plan(target, line, plan, move |mut plan| async move {
         let mut brokers = viewer.brokers().await?;
         let executed = plan.execute(&mut brokers).await;
         executed.map_err(|error| refused(error, format!("Read on group {shown} and its topics")))?;
         let partitions = format::plural(plan.partitions.len(), "partition");
         Ok(Done::here(format!("Reset the offsets of {shown} in {partitions}")))
     }))
+}
+
+/// The plan of a reset or an undo. `apply` gets `reset` with the new offsets that the user has seen.
+pub(super) fn offsets_plan<F: Future<Output = Answer<Done>> + Send + 'static>(
+    target: Markup,
+    line: CommandLine,
+    mut reset: ResetPlan,
+    apply: impl FnOnce(ResetPlan) -> F + Send + 'static,
+) -> Plan {
+    let (first, more) = reset.warnings.split_at(reset.warnings.len().min(WARNINGS_MAX));
+    let effect = html! {
+        (target)
+        @if reset.is_share { p { "The group forgets its records in flight and their delivery counts." } }
+        @for text in first { (warning(format::prose(&sentence(text)))) }
+        @if !more.is_empty() { small { "and " (format::plural(more.len(), "more warning")) } }
+    };
+    let offsets = Vec::from_iter(reset.partitions.iter().map(|it| PlannedOffset {
+        planned: it.after,
+        possible: if it.after < 0 {
+            it.after..=it.after
+        } else {
+            it.start..=it.end.max(it.after)
+        },
+    }));
+    let before = Vec::from_iter(
+        reset
+            .partitions
+            .iter()
+            .map(|it| (it.topic.clone(), it.partition, it.before)),
+    );
+    let figures = figures(&reset);
+    let plan = Plan::at_offsets(effect, line, offsets, move |shown| {
+        reset
+            .partitions
+            .iter_mut()
+            .zip(shown)
+            .for_each(|(it, shown)| it.after = shown);
+        apply(reset)
+    });
+    plan.with_figures(figures).resting_on(before)
 }
 
 /// The values of `--topic`.
@@ -126,8 +174,10 @@ fn target(form: &Form<'_>) -> Result<ResetTarget, Hold> {
             parse_duration(value).ok().map(ResetTarget::Duration),
         ),
         "time" if value.is_empty() => ("a time, as in 15:00 or 2030-01-31 12:00", None),
+        // As a timestamp, an age would give another command at each look.
+        "time" if let Some(age) = age_in(value) => return Ok(ResetTarget::Duration(age)),
         "time" => {
-            let time = zone::parse(value, Some(form.text(zone::ZONE)));
+            let time = zone::parse_start(value, Some(form.text(zone::ZONE)));
             return time
                 .map(ResetTarget::Timestamp)
                 .map_err(|why| Hold::Invalid(sentence(&why)));
@@ -174,7 +224,7 @@ fn shift(partition: &ResetPartition) -> Option<i64> {
     (partition.after >= 0).then_some(partition.after.saturating_sub(partition.before?))
 }
 
-pub(super) fn effect(plan: &ResetPlan, target: Option<ResetTarget>) -> Markup {
+fn figures(plan: &ResetPlan) -> Markup {
     let shifts = || plan.partitions.iter().filter_map(shift).map(i128::from);
     let skipped: i128 = shifts().filter(|records| *records > 0).sum();
     let repeated: i128 = -shifts().filter(|records| *records < 0).sum::<i128>();
@@ -198,15 +248,10 @@ pub(super) fn effect(plan: &ResetPlan, target: Option<ResetTarget>) -> Markup {
         ]
     });
     html! {
-        @if let Some(ResetTarget::Timestamp(ms)) = target {
-            p { "To the first record since " (format::exact_time(ms)) " (" (zone::label()) ")." }
-        }
         @if repeated > 0 { p { "The group will read " strong { (format::plural(repeated, "record")) } " again." } }
         @if skipped > 0 {
             (warning(html! { "The group will skip " strong { (format::plural(skipped, "record")) } "." }))
         }
-        @if plan.is_share { p { "The group forgets its records in flight and their delivery counts." } }
-        @for text in plan.warnings.iter().take(3) { (warning(format::prose(text))) }
         div.reset-table { (table) }
         @if !more.is_empty() { small { "and " (format::plural(more.len(), "more partition")) } }
     }
@@ -214,9 +259,7 @@ pub(super) fn effect(plan: &ResetPlan, target: Option<ResetTarget>) -> Markup {
 
 /// A message of the commands, with a capital letter and a full stop.
 pub(super) fn sentence(text: &str) -> String {
-    let mut letters = text.chars();
-    let first = letters.next().into_iter().flat_map(char::to_uppercase);
-    first.chain(letters).chain(['.']).collect()
+    capitalized(text.trim_end_matches('.')) + "."
 }
 
 #[cfg(test)]
@@ -251,6 +294,8 @@ mod tests {
                 "to=ago&ago=10m&topic=orders&partitions=0,+3",
                 "--topic orders:0,3 --by-duration 600s",
             ),
+            ("to=ago&ago=30+min", "--by-duration 1800s"),
+            ("to=time&time=10m", "--by-duration 600s"),
             ("to=time&time=1970-01-02", "1970-01-02T00:00:00Z"),
             (
                 "to=time&time=2024-07-01+12:00&zone=Europe/Berlin",
@@ -277,13 +322,14 @@ mod tests {
             partition,
             before,
             after: 100,
+            start: 0,
             end: 500,
         };
         let plan = ResetPlan {
             partitions: [(0, Some(130)), (1, Some(99)), (2, None)].map(partition).into(),
             ..ResetPlan::default()
         };
-        let shown = effect(&plan, None).0;
+        let shown = figures(&plan).0;
         for piece in [
             "read <strong>30 records",
             "skip <strong>1 record<",

@@ -6,7 +6,7 @@ use admin::groups::{SavedChange, SavedOffsets, saved_offsets};
 use admin::words::utc_text;
 use maud::{Markup, html};
 
-use super::reset::{effect, sentence};
+use super::reset::{offsets_plan, sentence};
 use crate::changes::draft::{Done, Draft, Hold, Plan};
 use crate::changes::effect::refused;
 use crate::changes::form::Form;
@@ -61,20 +61,25 @@ async fn plan(visit: &Visit, form: &Form<'_>, saved: &SavedOffsets) -> Result<Pl
     }
     let line = CommandLine::new(&visit.viewer, ["group", "undo"]).name(&plan.reset.group);
     let line = line.option("--at", utc_text(at)).flag("--execute");
-    let effect = html! {
-        p { "To the offsets from before " (format::exact_time(at)) "." }
-        (effect(&plan.reset, None))
-    };
-    let premise = format!("{latest:?} {}", plan.reset.partitions.len());
+    let target = html! { p { "To the offsets from before " (format::exact_time(at)) "." } };
     let (viewer, shown) = (Arc::clone(&visit.viewer), format::name(&plan.reset.group).into_owned());
-    let apply = async move {
-        let mut brokers = viewer.brokers().await?;
-        let executed = plan.execute(&mut brokers).await;
-        executed.map_err(|error| refused(error, format!("Read on group {shown} and its topics")))?;
-        let partitions = format::plural(plan.reset.partitions.len(), "partition");
-        Ok::<_, Problem>(Done::here(format!(
-            "Brought back the offsets of {shown} in {partitions}"
-        )))
-    };
-    Ok(Plan::new(effect, line, apply).resting_on(Some(premise)))
+    Ok(offsets_plan(
+        target,
+        line,
+        plan.reset.clone(),
+        move |reset| async move {
+            plan.reset = reset;
+            let mut brokers = viewer.brokers().await?;
+            let executed = plan.execute(&mut brokers).await;
+            executed.map_err(|error| refused(error, format!("Read on group {shown} and its topics")))?;
+            let restored = plan.reset.partitions.iter().filter(|it| it.after >= 0).count();
+            let counts = [restored, plan.reset.removed_offsets()];
+            let [back, gone] = counts.map(|count| format::plural(count, "partition"));
+            Ok(Done::here(match counts {
+                [0, _] => format!("Removed the offsets of {shown} in {gone}"),
+                [_, 0] => format!("Brought back the offsets of {shown} in {back}"),
+                _ => format!("Brought back the offsets of {shown} in {back}, and removed them in {gone}"),
+            }))
+        },
+    ))
 }

@@ -83,15 +83,15 @@ pub(crate) fn sentence_of(error: &anyhow::Error) -> String {
     capitalized(error.to_string().trim_start_matches("--")) + "."
 }
 
-/// The text with a capital first letter.
+/// The text with a capital first letter, unless it begins with a name such as `retention.ms` or `order_id`.
 pub(crate) fn capitalized(text: &str) -> String {
-    let mut letters = text.chars();
-    letters
-        .next()
-        .into_iter()
-        .flat_map(char::to_uppercase)
-        .chain(letters)
-        .collect()
+    let word = text.split(' ').next().unwrap_or_default().trim_end_matches([',', ':']);
+    match text.split_at_checked(1) {
+        Some((first, rest)) if word.chars().all(|it| it.is_ascii_lowercase() || it == '\'') => {
+            first.to_uppercase() + rest
+        }
+        _ => text.to_owned(),
+    }
 }
 
 /// Whether the ACL allows or denies.
