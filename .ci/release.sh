@@ -252,10 +252,11 @@ section_schemas() {
   check 'the benchmark of the registry runs' bash tests/schemas/bench/run.sh --quick
 }
 
-# All stories of the console in Chromium. Those that only read run against Apache Kafka, too.
+# All stories of the console in Chromium. Those that need no Klamm run against Apache Kafka, too.
 section_console() {
   install_browser
   install_nginx
+  install openssl openssl
   install_java
   use_shipped_binary
   step stories bash tests/console/run.sh

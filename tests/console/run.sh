@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # run.sh [WORD..]          the stories in Chromium, against nodes of KLAMM_BIN. With words, those whose names have one of them.
 # run.sh short             the stories of the landing check
-# run.sh kafka [WORD..]    the stories that only read, against Apache Kafka. Needs a JDK and Maven.
+# run.sh kafka [WORD..]    the stories that need no Klamm, against Apache Kafka. Needs a JDK and Maven.
 # run.sh lint              types, lints and format of the console's script and of this folder, and the script's size
 # run.sh format            formats them
 # run.sh demo              three nodes with realistic traffic and a console, until Ctrl-C
 # run.sh bench [--small]   measures the console's goals, and prints a table. Give it a release binary.
 # run.sh screenshot        makes docs/console.png. Needs the packages fonts-inter and pngquant.
 # run.sh prepare           only installs the packages of package-lock.json, in ~/.cache/klamm-compat (COMPAT_HOME)
-# Needs Node 26 and chromium on PATH, and nginx for one story. Without KLAMM_BIN, it builds the debug binary.
+# Needs Node 26 and chromium on PATH, and nginx and openssl for two stories. Without KLAMM_BIN, it builds the debug binary.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -70,8 +70,6 @@ case ${1:-} in
     ;;
   short) run stories.js --short ;;
   kafka)
-    # The first release with dead letters.
-    export BROKER_VERSION=4.4.0
     settings=(broker.rack=zone-NODE auto.create.topics.enable=false super.users=User:ANONYMOUS
       authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
       {offsets.topic,transaction.state.log,share.coordinator.state.topic}.num.partitions=3)

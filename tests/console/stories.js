@@ -4,6 +4,7 @@ import { launch } from "./lib/browser.js";
 import { Stage } from "./lib/stage.js";
 import balance from "./stories/balance.js";
 import changes from "./stories/changes.js";
+import dialogs from "./stories/dialogs.js";
 import failures from "./stories/failures.js";
 import groups from "./stories/groups.js";
 import messages from "./stories/messages.js";
@@ -15,6 +16,7 @@ import schemas from "./stories/schemas.js";
 import search from "./stories/search.js";
 import security from "./stories/security.js";
 import sharing from "./stories/sharing.js";
+import signIn from "./stories/sign-in.js";
 import times from "./stories/times.js";
 
 const { values, positionals: words } = parseArgs({
@@ -28,8 +30,10 @@ const all = [
   groups,
   times,
   changes,
+  dialogs,
   records,
   security,
+  signIn,
   sharing,
   schemas,
   schemaChanges,
@@ -38,9 +42,9 @@ const all = [
   balance,
 ].flat();
 const stories = all.filter(
-  ({ name, isShort, isReading }) =>
+  ({ name, isShort, isReading, isForKafka }) =>
     (isShort || !values.short) &&
-    (isReading || !values.kafka) &&
+    (isReading || isForKafka || !values.kafka) &&
     (words.length === 0 || words.some((word) => name.includes(word))),
 );
 

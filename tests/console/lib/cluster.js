@@ -48,14 +48,16 @@ export class Nodes extends Cluster {
   /** @type {Map<number, Child>} */
   #running = new Map();
   #folder = scratchFolder();
+  #env = {};
 
-  /** @param {{count?: number, settings?: string[] | ((id: number) => string[]), listeners?: string[]}} options */
-  static async start({ count = 3, settings = [], listeners = [] } = {}) {
+  /** @param {{count?: number, settings?: string[] | ((id: number) => string[]), listeners?: string[], env?: object}} options */
+  static async start({ count = 3, settings = [], listeners = [], env = {} } = {}) {
     const ids = Array.from({ length: count }, (_, index) => index + 1);
     const places = await Promise.all(
       ids.map(async (id) => ({ id, client: await freePort(), controller: await freePort() })),
     );
     const nodes = new Nodes(places.map(({ client }) => `127.0.0.1:${client}`).join(","));
+    nodes.#env = env;
     const voters = places.map(({ id, controller }) => `${id}@127.0.0.1:${controller}`).join(",");
     const [replicas, minIsr] = count >= 3 ? [3, 2] : [1, 1];
     for (const { id, client, controller } of places) {
@@ -95,7 +97,7 @@ export class Nodes extends Cluster {
    * @param {number} id
    */
   startNode(id) {
-    const child = spawnKlamm(["server", join(this.#folder, `${id}.properties`)]);
+    const child = spawnKlamm(["server", join(this.#folder, `${id}.properties`)], this.#env);
     this.#running.set(id, child);
     return collect(child.stdout, child.stderr);
   }

@@ -20,10 +20,10 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exi
  * Starts the binary under test, without the user's own profile and login.
  * @param {string[]} words
  */
-export function spawnKlamm(words) {
+export function spawnKlamm(words, env = {}) {
   const { KLAMM_BIN, KLAMM_BOOTSTRAP, KLAMM_COMMAND_CONFIG, ...rest } = process.env;
   if (!KLAMM_BIN) throw new Error("KLAMM_BIN must name the binary");
-  return adopt(spawn(KLAMM_BIN, words, { env: { ...rest, KLAMM_PROFILE: "" } }));
+  return adopt(spawn(KLAMM_BIN, words, { env: { ...rest, ...env, KLAMM_PROFILE: "" } }));
 }
 
 /**
