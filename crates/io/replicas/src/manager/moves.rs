@@ -3,6 +3,9 @@
 //! A background task copies one log at a time. When the copy, the *future replica*, is nearly complete, it replaces the
 //! current log (see `partition/relocation`). A restart cancels all moves and deletes the copies, so the client must
 //! send AlterReplicaLogDirs again.
+//!
+//! Every copied byte counts towards the throttle, and each chunk waits for it first. A chunk holds at most a second's
+//! worth of bytes. So the rate also holds for many small logs.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -25,6 +28,8 @@ use crate::partition::{Adoption, NewDirectory, Partition, RelocationError};
 
 /// A log is copied to its future replica in chunks of at most this size. Each chunk is one job on a thread pool, and one turn on both disks.
 const CHUNK_BYTES: u64 = 4 << 20;
+/// The size of a chunk under the lowest throttles.
+const CHUNK_BYTES_MIN: u64 = 4 << 10;
 /// The future replica may replace the current log when no more than this many bytes are left to copy.
 const NEAR_BYTES: u64 = 1 << 20;
 /// A move fails after this many rounds in a row that leave the copy as large as before. Retention can cause a few.
@@ -114,7 +119,8 @@ impl ReplicaManager {
             before.cancelled.store(true, Ordering::Release);
             asked.moves.remove(&id);
         }
-        if partition.directory() == to {
+        // A cancelled move may be past its last check. The new move then brings the replica back.
+        if !self.moves.taking_place.is_locked() && partition.directory() == to {
             return Ok(());
         }
         let moving = Arc::new(Move {
@@ -226,16 +232,26 @@ impl ReplicaManager {
             partition.directory(),
             name_of(partition.id(), partition.topic().clone()),
         );
+        if from == moving.to {
+            return;
+        }
         let Some(mut copy) = self.begin(moving, from, &name).await else {
             return;
         };
-        let mut idle_rounds = 0;
+        let (throttle, mut idle_rounds) = (&self.throttles.moving, 0);
+        let count = |bytes| throttle.take(usize::try_from(bytes).unwrap_or(usize::MAX));
         loop {
+            while let Some(wait) = throttle.wait()
+                && self.still_moves(moving)
+            {
+                sleep(wait).await;
+            }
             if !self.still_moves(moving) {
                 return self.abandon(moving, copy).await;
             }
             let [source, target] = [from, moving.to].map(|at| &self.shared.directories[at].repairs);
-            let chunk_bytes = CHUNK_BYTES.min(source.window_bytes()).min(target.window_bytes());
+            let allowed = throttle.bytes_per_second().clamp(CHUNK_BYTES_MIN, CHUNK_BYTES);
+            let chunk_bytes = allowed.min(source.window_bytes()).min(target.window_bytes());
             let turns = tokio::join!(source.take(chunk_bytes), target.take(chunk_bytes));
             let content = partition.content();
             let work = {
@@ -260,8 +276,10 @@ impl ReplicaManager {
                     return self.abandon(moving, copy).await;
                 }
             };
+            count(copied);
+            let is_near = left <= NEAR_BYTES.min(allowed);
             let before = moving.copied.swap(copy.copied_bytes(), Ordering::AcqRel);
-            let is_idle = before == copy.copied_bytes() && left > NEAR_BYTES;
+            let is_idle = before == copy.copied_bytes() && !is_near;
             idle_rounds = if is_idle { idle_rounds + 1 } else { 0 };
             if idle_rounds > IDLE_ROUNDS_MAX {
                 self.warn_of_failure(
@@ -275,8 +293,7 @@ impl ReplicaManager {
             let there = copy.copied_up_to(&content).unwrap_or(end);
             let lag = end.0.saturating_sub(there.0);
             moving.lag.store(u64::try_from(lag).unwrap_or(0), Ordering::Release);
-            if left > NEAR_BYTES {
-                self.throttle(moving, copied).await;
+            if !is_near {
                 continue;
             }
             if !self.logs.health(from).without_progress().is_zero() {
@@ -292,7 +309,13 @@ impl ReplicaManager {
             }
             match self.take_place(moving, copy, from, &name).await {
                 Some((back, Err(RelocationError::Behind))) => copy = back,
-                Some((_, Ok(flushes))) => return self.leave(moving, from, name, flushes).await,
+                Some((back, Ok(flushes))) => {
+                    count(
+                        back.copied_bytes()
+                            .saturating_sub(moving.copied.load(Ordering::Acquire)),
+                    );
+                    return self.leave(moving, from, name, flushes).await;
+                }
                 Some((back, Err(RelocationError::NotWanted))) => return self.abandon(moving, back).await,
                 Some((back, Err(error))) => {
                     self.warn_of_failure(moving, from, &error);
@@ -404,16 +427,6 @@ impl ReplicaManager {
             && let Some(leader) = registration.leader.filter(|leader| *leader != self.shared.local)
         {
             self.fetchers.follow(partition, leader, registration.leader_epoch);
-        }
-    }
-
-    async fn throttle(&self, moving: &Move, copied: u64) {
-        let throttle = &self.throttles.moving;
-        throttle.take(usize::try_from(copied).unwrap_or(usize::MAX));
-        while let Some(wait) = throttle.wait()
-            && self.still_moves(moving)
-        {
-            sleep(wait).await;
         }
     }
 }

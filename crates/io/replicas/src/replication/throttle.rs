@@ -90,6 +90,10 @@ impl Throttle {
         self.rate.store(bytes_per_second, Ordering::Relaxed);
     }
 
+    pub(crate) fn bytes_per_second(&self) -> u64 {
+        self.rate.load(Ordering::Relaxed)
+    }
+
     #[expect(clippy::cast_precision_loss, reason = "very large rates needn't be exact")]
     fn limit(&self) -> Option<f64> {
         let rate = self.rate.load(Ordering::Relaxed);

@@ -277,6 +277,40 @@ async fn a_replica_moves_to_another_directory_while_records_come() {
     }
 }
 
+/// The log is smaller than a chunk, and moves three times, as three small logs would.
+#[tokio::test(start_paused = true)]
+async fn small_logs_move_at_the_rate_of_the_throttle() {
+    const RATE: u64 = 5_000;
+    let (paths, files) = (["/one", "/two"], Arc::new(MemoryFileSystem::new()));
+    let broker = LoneBroker::on_disk(&["a"], &paths, files, BlockingPool::Inline).await;
+    let context = broker.context();
+    let throttle = Config {
+        resource_type: ConfigResourceType::Broker.into(),
+        resource_name: "1".to_owned(),
+        key: "replica.alter.log.dirs.io.max.bytes.per.second".to_owned(),
+        value: Some(RATE.to_string()),
+    };
+    let base = context.shared.image.load().offset();
+    context.publisher.publish(base, &[throttle.into()]).await.unwrap();
+    for offset in 0..400 {
+        assert_eq!(produced(&broker).await, (ErrorCode::None, offset));
+    }
+    let leader = context.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+    let began = tokio::time::Instant::now();
+    for _ in 0..3 {
+        let to = 1 - leader.directory();
+        assert_eq!(moved(&broker, paths[to], "a", 0).await, ErrorCode::None);
+        while places(&broker).await != [(to, false)] {
+            assert!(began.elapsed() < DEADLINE, "it never moves");
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+    // The burst, the last chunk and the rest after it pass without a wait.
+    let seconds = 3 * leader.gauges().size_bytes / RATE;
+    let taken = began.elapsed().as_secs();
+    assert!((seconds - 3..=seconds).contains(&taken), "{taken} s, not {seconds} s");
+}
+
 /// Waits until the directory's incarnation file is deleted. The next start then treats the shutdown as unclean.
 async fn unmarked(disk: &dyn FileSystem, directory: &Path) {
     let unmarked = async {
