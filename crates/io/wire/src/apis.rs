@@ -33,7 +33,7 @@ const fn api(key: ApiKey, min: i16, max: i16) -> ServedApi {
 }
 
 /// The supported APIs with their versions, ascending by key.
-const SERVED: [ServedApi; 73] = [
+const SERVED: [ServedApi; 74] = [
     api(ApiKey::Produce, 3, 13),
     api(ApiKey::Fetch, 4, 18),
     api(ApiKey::ListOffsets, 1, 11),
@@ -108,6 +108,7 @@ const SERVED: [ServedApi; 73] = [
     api(ApiKey::AlterShareGroupOffsets, 0, 0),
     api(ApiKey::DeleteShareGroupOffsets, 0, 0),
     api(ApiKey::StreamsGroupTopologyDescriptionUpdate, 0, 0),
+    api(ApiKey::UnregisterController, 0, 0),
 ];
 
 /// All supported APIs, ascending by key.

@@ -119,4 +119,5 @@ each_api!(
     StreamsGroupHeartbeatRequest,
     StreamsGroupDescribeRequest,
     StreamsGroupTopologyDescriptionUpdateRequest,
+    UnregisterControllerRequest,
 );

@@ -93,6 +93,7 @@ impl Refusals {
         expect!(2, DescribeQuorumRequest::default(), |r| r.error_code);
         expect!(1, UpdateFeaturesRequest::default(), |r| r.error_code);
         expect!(0, UnregisterBrokerRequest::default(), |r| r.error_code);
+        expect!(0, UnregisterControllerRequest::default(), |r| r.error_code);
         expect!(1, ListConfigResourcesRequest::default(), |r| r.error_code);
         expect!(0, AddRaftVoterRequest::default(), |r| r.error_code);
         expect!(0, RemoveRaftVoterRequest::default(), |r| r.error_code);

@@ -81,7 +81,7 @@ async fn exactly_the_advertised_apis_are_served_and_a_malformed_body_closes_the_
     let listed: Vec<i16> = listed.iter().map(|api| api.api_key).collect();
     assert_eq!(
         listed,
-        [17, 18, 29, 30, 31, 32, 33, 36, 44, 45, 46, 55, 57, 60, 64, 80, 81]
+        [17, 18, 29, 30, 31, 32, 33, 36, 44, 45, 46, 55, 57, 60, 64, 80, 81, 94]
     );
     for api in served() {
         let mut request = lone.incoming(0, &ApiVersionsRequest::default());

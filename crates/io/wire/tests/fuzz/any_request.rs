@@ -106,5 +106,6 @@ pub(crate) fn decode(input: &[u8]) -> bool {
         StreamsGroupHeartbeat => StreamsGroupHeartbeatRequest,
         StreamsGroupDescribe => StreamsGroupDescribeRequest,
         StreamsGroupTopologyDescriptionUpdate => StreamsGroupTopologyDescriptionUpdateRequest,
+        UnregisterController => UnregisterControllerRequest,
     )
 }

@@ -14,4 +14,5 @@ mod log_directory_tests;
 pub(super) mod push_telemetry;
 pub(super) mod remove_raft_voter;
 pub(super) mod unregister_broker;
+pub(super) mod unregister_controller;
 pub(super) mod update_features;

@@ -80,6 +80,7 @@ pub(in crate::decode_guard) fn of(api_key: i16) -> Option<&'static Schema> {
         ApiKey::StreamsGroupHeartbeat => &streams::STREAMS_GROUP_HEARTBEAT,
         ApiKey::StreamsGroupDescribe => &streams::STREAMS_GROUP_DESCRIBE,
         ApiKey::StreamsGroupTopologyDescriptionUpdate => &streams::STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE,
+        ApiKey::UnregisterController => &node::UNREGISTER_CONTROLLER,
         _ => return None,
     };
     Some(schema)

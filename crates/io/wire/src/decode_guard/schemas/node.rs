@@ -73,6 +73,8 @@ pub(super) static UPDATE_FEATURES: Schema = Schema::new(
 
 pub(super) static UNREGISTER_BROKER: Schema = Schema::new(0, &[int32("broker_id")]);
 
+pub(super) static UNREGISTER_CONTROLLER: Schema = Schema::new(0, &[int32("controller_id")]);
+
 // `port` is a uint16. It is declared as int16, because only its size of two bytes matters here.
 const ADD_RAFT_VOTER_LISTENER: &[Field] = &[string("name"), string("host"), int16("port")];
 

@@ -103,6 +103,7 @@ macro_rules! by_key {
             ApiKey::AlterUserScramCredentials => $call::<messages::AlterUserScramCredentialsRequest>($($argument),*),
             ApiKey::UpdateFeatures => $call::<messages::UpdateFeaturesRequest>($($argument),*),
             ApiKey::UnregisterBroker => $call::<messages::UnregisterBrokerRequest>($($argument),*),
+            ApiKey::UnregisterController => $call::<messages::UnregisterControllerRequest>($($argument),*),
             ApiKey::DescribeTransactions => $call::<messages::DescribeTransactionsRequest>($($argument),*),
             ApiKey::ListTransactions => $call::<messages::ListTransactionsRequest>($($argument),*),
             ApiKey::DescribeTopicPartitions => $call::<messages::DescribeTopicPartitionsRequest>($($argument),*),
