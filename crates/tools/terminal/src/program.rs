@@ -24,15 +24,26 @@ pub fn runtime() -> anyhow::Result<Runtime> {
         .context("can't start the async runtime")
 }
 
-/// Whether the error was caused by a broken pipe, as when the reader of standard output has exited.
+/// Whether a write failed because the reader of standard output has exited. The error of a broken connection has the same
+/// kind, but only as the source of a client's error. It must not end a command with success.
 pub fn is_broken_pipe(error: &anyhow::Error) -> bool {
-    error
-        .chain()
-        .filter_map(|cause| cause.downcast_ref::<io::Error>())
-        .any(|cause| cause.kind() == io::ErrorKind::BrokenPipe)
+    let cause = error.downcast_ref::<io::Error>();
+    cause.is_some_and(|cause| cause.kind() == io::ErrorKind::BrokenPipe)
 }
 
 /// Whether the reader of standard output has exited. No write fails if all output had room in the pipe.
 pub fn is_output_closed() -> bool {
     platform::is_reader_gone(io::stdout().as_fd())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broken_connection_is_no_closed_output() {
+        let broken = || io::Error::from(io::ErrorKind::BrokenPipe);
+        assert!(is_broken_pipe(&anyhow::Error::new(broken()).context("printing failed")));
+        assert!(!is_broken_pipe(&wire::FrameError::Io(broken()).into()));
+    }
 }
