@@ -192,8 +192,8 @@ mod tests {
         );
         let written = line(&sheet, r#"{"a":[{"b":"=x"},{"b":2}]}"#).unwrap();
         assert_eq!(
-            String::from_utf8_lossy(&written).replace("\",\"", "|").replace('"', ""),
-            "1970-01-01T00:00:00.005Z|3|0|42|{a:[{b:=x},{b:2}]}|no||'=x, 2|{b:2}|\r\n"
+            String::from_utf8_lossy(&written).replace("\"\"", "").replace('"', "|"),
+            "|1970-01-01T00:00:00.005Z|,3,0,42,|{a:[{b:=x},{b:2}]}|,|no|,,|'=x, 2|,|{b:2}|,\r\n"
         );
         Column::parse_all(&"a,".repeat(9)).unwrap_err();
     }
