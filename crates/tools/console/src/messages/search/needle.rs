@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use memchr::memmem::{self, Finder};
+use memchr::memmem::Finder;
 
 /// The most places that one needle marks in one key, value or header.
 const MARKS_MAX: usize = 64;
@@ -14,12 +14,19 @@ pub(super) const BLOCK_BYTES: usize = 16 << 10;
 /// A text to find.
 #[derive(Debug, Clone)]
 pub(super) struct Needle {
-    /// The text, in lower case if the case is ignored. A text beyond ASCII also has the spelling that many writers of
-    /// JSON give it.
-    spellings: Vec<Finder<'static>>,
+    /// The text, in lower case if the case is ignored.
+    finder: Finder<'static>,
+    /// The text's letters, in lower case.
+    letters: BTreeSet<char>,
     ignores_case: bool,
     /// The other cases of the text's letters beyond ASCII, each with its lower case, which has as many bytes.
     capitals: Vec<(Finder<'static>, String)>,
+}
+
+/// An escape of JSON, such as `\/` or `\u00fc`.
+struct Escape {
+    place: Range<usize>,
+    letter: char,
 }
 
 impl Needle {
@@ -30,44 +37,79 @@ impl Needle {
         } else {
             (text.to_owned(), BTreeSet::new())
         };
-        let mut capitals = Vec::new();
-        for letter in others {
-            let (from, to) = (letter.to_string(), lower(letter).to_string());
-            capitals.push((Finder::new(&escaped(&from)).into_owned(), escaped(&to)));
-            capitals.push((Finder::new(&from).into_owned(), to));
-        }
-        let mut spellings = vec![sought.clone(), escaped(&sought)];
-        spellings.dedup();
+        let with_lower = |letter: char| (Finder::new(&letter.to_string()).into_owned(), lower(letter).to_string());
         Self {
-            spellings: spellings.iter().map(|it| Finder::new(it).into_owned()).collect(),
+            finder: Finder::new(&sought).into_owned(),
+            letters: text.chars().map(lower).collect(),
             ignores_case,
-            capitals,
+            capitals: others.into_iter().map(with_lower).collect(),
         }
     }
 
-    pub(super) fn occurs_in(&self, mut bytes: &[u8]) -> bool {
-        let overlap = self.spellings.last().map_or(0, |longest| longest.needle().len());
-        while let Some(block) = bytes.get(..BLOCK_BYTES + overlap) {
-            if self.occurs_in_block(block) {
+    pub(super) fn occurs_in(&self, bytes: &[u8]) -> bool {
+        self.is_written_in(bytes) || self.unescaped(bytes).is_some_and(|plain| self.is_written_in(&plain))
+    }
+
+    /// The places may overlap.
+    pub(super) fn places(&self, bytes: &[u8]) -> Vec<Range<usize>> {
+        let size = self.finder.needle().len();
+        let starts = |bytes: &[u8]| Vec::from_iter(self.finder.find_iter(&self.lowered(bytes)).take(MARKS_MAX));
+        let mut places = Vec::from_iter(starts(bytes).into_iter().map(|start| start..start + size));
+        let (mut escapes, mut saved) = (self.escapes(bytes).peekable(), 0);
+        let mut original = |position: usize| {
+            while let Some(escape) = escapes.next_if(|it| it.place.start < position + saved) {
+                saved += escape.place.len() - escape.letter.len_utf8();
+            }
+            position + saved
+        };
+        for start in starts(&self.unescaped(bytes).unwrap_or_default()) {
+            places.push(original(start)..original(start + size));
+        }
+        places
+    }
+
+    fn is_written_in(&self, mut bytes: &[u8]) -> bool {
+        let has = |block| self.finder.find(&self.lowered(block)).is_some();
+        while let Some(block) = bytes.get(..BLOCK_BYTES + self.finder.needle().len()) {
+            if has(block) {
                 return true;
             }
             bytes = &bytes[BLOCK_BYTES..];
         }
-        self.occurs_in_block(bytes)
+        has(bytes)
     }
 
-    pub(super) fn places(&self, bytes: &[u8]) -> Vec<Range<usize>> {
-        let lowered = self.lowered(bytes);
-        let places = self.spellings.iter().flat_map(|spelling| {
-            let starts = spelling.find_iter(&lowered);
-            starts.map(|start| start..start + spelling.needle().len())
-        });
-        places.take(MARKS_MAX).collect()
+    /// The escapes of the text's letters. Each writer of JSON escapes other letters, so no list of spellings would do.
+    fn escapes(&self, bytes: &[u8]) -> impl Iterator<Item = Escape> {
+        let mut at = 0;
+        std::iter::from_fn(move || {
+            loop {
+                at += memchr::memchr(b'\\', &bytes[at..])?;
+                let escape = Escape::at(bytes, at);
+                at = escape.as_ref().map_or(at + 1, |it| it.place.end);
+                if escape
+                    .as_ref()
+                    .is_some_and(|it| self.letters.contains(&lower(it.letter)))
+                {
+                    return escape;
+                }
+            }
+        })
     }
 
-    fn occurs_in_block(&self, block: &[u8]) -> bool {
-        let lowered = self.lowered(block);
-        self.spellings.iter().any(|spelling| spelling.find(&lowered).is_some())
+    /// A copy without [`Self::escapes`], if there are any. The others stay, because a length in a batch can look like
+    /// a backslash.
+    fn unescaped(&self, bytes: &[u8]) -> Option<Vec<u8>> {
+        let mut escapes = self.escapes(bytes).peekable();
+        escapes.peek()?;
+        let (mut plain, mut at) = (Vec::with_capacity(bytes.len()), 0);
+        for Escape { place, letter } in escapes {
+            plain.extend_from_slice(&bytes[at..place.start]);
+            plain.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
+            at = place.end;
+        }
+        plain.extend_from_slice(&bytes[at..]);
+        Some(plain)
     }
 
     /// Every letter keeps its position.
@@ -76,18 +118,38 @@ impl Needle {
             return Cow::Borrowed(bytes);
         }
         let mut lowered: Vec<u8> = bytes.iter().map(u8::to_ascii_lowercase).collect();
-        if !self.capitals.is_empty() {
-            let (has_escapes, has_letters) = (memmem::find(bytes, b"\\u").is_some(), !bytes.is_ascii());
+        if !self.capitals.is_empty() && !bytes.is_ascii() {
             for (capital, small) in &self.capitals {
-                let may_occur = if small.is_ascii() { has_escapes } else { has_letters };
                 let mut at = 0;
-                while may_occur && let Some(distance) = capital.find(&lowered[at..]) {
+                while let Some(distance) = capital.find(&lowered[at..]) {
                     at += distance + small.len();
                     lowered[at - small.len()..at].copy_from_slice(small.as_bytes());
                 }
             }
         }
         Cow::Owned(lowered)
+    }
+}
+
+impl Escape {
+    fn at(bytes: &[u8], start: usize) -> Option<Self> {
+        let unit = |at: usize| {
+            let digits = bytes.get(at..at + 6)?.strip_prefix(b"\\u")?;
+            u16::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
+        };
+        let (letter, size) = match bytes.get(start + 1)? {
+            own @ (b'"' | b'\\' | b'/') => (char::from(*own), 2),
+            b't' => ('\t', 2),
+            _ => {
+                let units = [start, start + 6].into_iter().map_while(unit);
+                let letter = char::decode_utf16(units).next()?.ok()?;
+                (letter, 6 * letter.len_utf16())
+            }
+        };
+        Some(Self {
+            place: start..start + size,
+            letter,
+        })
     }
 }
 
@@ -112,13 +174,4 @@ fn same_size(letter: char, mut other: impl Iterator<Item = char>) -> char {
         (Some(other), None) if other.len_utf8() == letter.len_utf8() => other,
         _ => letter,
     }
-}
-
-/// The text with `\u00fc` for `ü`, as Python's `json.dumps` writes it.
-fn escaped(text: &str) -> String {
-    let unit = |unit| match u8::try_from(unit) {
-        Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
-        _ => format!("\\u{unit:04x}"),
-    };
-    text.encode_utf16().map(unit).collect()
 }
