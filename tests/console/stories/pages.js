@@ -20,7 +20,7 @@ const OTHER_PAGES = {
   "/topics?deleted=1&q=nothing": ["No deleted topic was found"],
   "/topics?q=nothing": [/No topic/],
   "/topic?name=orders&live=1": ["Stop live", "EUR"],
-  "/topic?name=orders&q=Lisbon": ["50 hits", "Lisbon"],
+  "/topic?name=orders&q=Lisbon": ["1 to 50 on this page", "Lisbon"],
   "/topic?name=orders&from=time&start=20m": ["EUR"],
   "/topic?name=orders&tab=partitions": ["by record time"],
   "/topic?name=orders&tab=groups": ["billing", "nightly-export"],

@@ -59,11 +59,15 @@ export default [
 
       await page.getByLabel("End time").fill("2024-01-31 12:00");
       await page.keyboard.press("Enter");
-      await see(status, "1 hit", "after 2024-01-31 12:00:00");
+      await see(status, "1 hit", "up to 2024-01-31 12:00:00");
       await page.getByLabel("Show keys as").selectOption("hex");
       await see(records(page), "0000000000000000");
 
       await nodes.run("produce many", "x\n".repeat(10_001));
+      await page.goto("/topic?name=many&q=x");
+      await see(status, /10,001 hits, 1 to 50 on this page|hits or more, 1 to 50/);
+      await page.getByRole("link", { name: "Older" }).click();
+      await see(status, "51 to 100 on this page");
       await page.goto("/topic?name=many");
       const cut = await download(page, "JSON lines");
       // A busy machine may reach the limit of time first.

@@ -4,6 +4,7 @@
 //! offsets of the printed records, so that the next run continues after them. `--share` uses Klamm's own share
 //! consumer instead of librdkafka.
 
+use std::ops::RangeInclusive;
 use std::process::ExitCode;
 
 use admin::connection::{CLIENT_ID, Cluster};
@@ -37,9 +38,10 @@ use crate::record_format::{RecordFormat, json_of, write_json};
 use crate::record_time::RecordTime;
 
 /// The broker decides which records a share group gets. A filter would accept records that nobody has seen.
-const NOT_WITH_SHARE: [&str; 9] = [
+const NOT_WITH_SHARE: [&str; 10] = [
     "offset",
     "since",
+    "until",
     "last",
     "partition",
     "isolation_level",
@@ -61,10 +63,15 @@ pub struct ConsumeArgs {
     /// Start at this offset in each partition; a negative one counts back from the end
     #[arg(long, group = "start", conflicts_with = "group", allow_negative_numbers = true)]
     offset: Option<i64>,
-    /// Start at this time: an age as in 10m, 2026-01-31T12:00 (UTC, or add a zone), or milliseconds since 1970
+    /// Only records with this timestamp or a later one: an age as in 10m, 2026-01-31T12:00 (UTC, or add a zone), or milliseconds since 1970
     #[arg(long, value_name = "TIME", group = "start", conflicts_with = "group")]
-    #[arg(allow_hyphen_values = true, value_parser = RecordTime::parse)]
+    #[arg(allow_hyphen_values = true, value_parser = RecordTime::parse_start)]
     since: Option<RecordTime>,
+    /// Only records with this timestamp or an earlier one. Reads to the end and stops, because a record may have arrived
+    /// late. Without another start, reads from the beginning
+    #[arg(long, value_name = "TIME", conflicts_with = "group")]
+    #[arg(allow_hyphen_values = true, value_parser = RecordTime::parse)]
+    until: Option<RecordTime>,
     /// Print the last N records, and stop. Within a partition the offsets decide, and between partitions the timestamps
     #[arg(long, value_name = "N", group = "start", conflicts_with = "group")]
     last: Option<u32>,
@@ -115,6 +122,8 @@ impl ConsumeArgs {
     /// Reads records and prints them. Returns the exit code.
     pub fn run(mut self, runtime: &Runtime) -> Result<ExitCode> {
         self.connection.take_security(&mut self.properties)?;
+        self.exit_at_end |= self.until.is_some();
+        ensure!(!self.times().is_empty(), "--until is before --since");
         if let Some(group) = self.share_group() {
             ensure!(
                 !self.from_beginning,
@@ -133,6 +142,13 @@ impl ConsumeArgs {
         self.group.as_deref().filter(|_| self.share)
     }
 
+    /// The timestamps to print. The offset for `--since` alone would also bring older records that arrived late.
+    fn times(&self) -> RangeInclusive<i64> {
+        let (since, until) = (self.since.as_ref(), self.until.as_ref());
+        // 0 stands for the beginning, also of records without a timestamp.
+        since.map(|it| it.ms).filter(|ms| *ms > 0).unwrap_or(i64::MIN)..=until.map_or(i64::MAX, |it| it.ms)
+    }
+
     async fn consume(mut self) -> Result<ExitCode> {
         if self.max_messages == Some(0) || self.last == Some(0) {
             return Ok(ExitCode::SUCCESS);
@@ -146,9 +162,11 @@ impl ConsumeArgs {
             check_coordinator(&mut cluster, group).await?;
         }
         drop(cluster);
-        if let Some(time) = &self.since {
-            // Unlike a reset, reading too much does no harm.
-            if let Err(doubt) = time.check("--since", &self.connection, &places).await {
+        for (option, time) in [("--since", &self.since), ("--until", &self.until)] {
+            // Unlike a reset, reading other records does no harm.
+            if let Some(time) = time
+                && let Err(doubt) = time.check(option, &self.connection, &places).await
+            {
                 note(&format!("warning: {doubt:#}"));
             }
         }
@@ -232,7 +250,7 @@ impl ConsumeArgs {
         match (self.offset, &self.since) {
             (Some(offset), _) => Start::Offset(offset),
             (None, Some(time)) => Start::Time(time.ms),
-            (None, None) if self.from_beginning || self.last.is_some() => Start::Beginning,
+            (None, None) if self.from_beginning || self.last.is_some() || self.until.is_some() => Start::Beginning,
             (None, None) => Start::End,
         }
     }
@@ -305,6 +323,9 @@ impl ConsumeArgs {
         delivery_count: Option<i16>,
         buffer: &mut Vec<u8>,
     ) -> Result<bool> {
+        if !self.times().contains(&record.timestamp().to_millis().unwrap_or(-1)) {
+            return Ok(false);
+        }
         let parts = self.decoding.parts(record).await;
         // A group would commit the record, and its next run wouldn't print it again.
         if self.group.is_some() {

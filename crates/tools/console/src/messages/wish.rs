@@ -1,10 +1,12 @@
 //! The list that a URL asks for.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::bookmark::Bookmark;
 use super::columns::Column;
-use super::read::{Cursor, Leaders, Reader, Rules, Start};
+use super::read::{Counting, Leaders, Listing, Reader, Rules, Start};
 use super::search::Filter;
 use super::show_as::ShowAs;
 use crate::problem::{Answer, Problem};
@@ -21,11 +23,11 @@ pub(super) const FROM: &str = "from";
 pub(super) const START: &str = "start";
 /// The parameter with the end time.
 pub(super) const UNTIL: &str = "until";
-/// The parameter that reads beyond the end time, for records whose timestamps are out of order.
+/// The parameter that reads each partition to its end, however far that is after the end time.
 pub(super) const LATE: &str = "late";
 /// The parameter with the fields that get a column.
 pub(super) const COLUMNS: &str = "columns";
-/// The parameter with the cursor of a later page.
+/// The parameter with the bookmark of a later page.
 pub(super) const AT: &str = "at";
 /// The parameter that turns live on.
 pub(super) const LIVE: &str = "live";
@@ -34,6 +36,8 @@ pub(super) const ALL: &str = "all";
 /// The parameter with which a browser without script waits for the whole search.
 pub(super) const WAIT: &str = "wait";
 
+/// The timestamps of a list without a start time and an end time.
+pub(super) const ALL_TIMES: RangeInclusive<i64> = i64::MIN..=i64::MAX;
 /// The rows of a page.
 const PAGE_ROWS: usize = 50;
 /// A scan stops after this time, so that a search that nobody watches doesn't load the cluster.
@@ -58,28 +62,36 @@ pub(super) struct Wish {
     pub(super) topic: String,
     pub(super) rules: Rules,
     pub(super) start: Start,
-    /// Each partition ends before its first record after this time.
-    pub(super) until: Option<i64>,
-    pub(super) origin: Cursor,
+    pub(super) origin: Bookmark,
     pub(super) is_live: bool,
 }
 
 impl Wish {
     /// Reads the URL.
     pub(super) fn of(url: &Url) -> Result<Self, Mistake> {
-        let start = start_of(url)?;
-        let origin = url.get(AT).map_or(Ok(Cursor::default()), str::parse);
-        let mut filter = Filter::parse(url.get(SEARCH).unwrap_or_default()).map_err(Mistake::Search)?;
-        let mut until = url.get(UNTIL).map(|text| time_of(url, text, "The end")).transpose()?;
-        if matches!((start, until), (Start::Time(first), Some(last)) if last < first) {
+        let mut start = start_of(url)?;
+        let origin = url.get(AT).unwrap_or_default().parse::<Bookmark>();
+        let origin = origin.map_err(|()| Mistake::Start("The position in this link is damaged.".to_owned()))?;
+        let filter = Filter::parse(url.get(SEARCH).unwrap_or_default()).map_err(Mistake::Search)?;
+        let until = url.get(UNTIL).map(|text| time_of(url, text, "The end")).transpose()?;
+        let since = if let Start::Time(time) = start { time } else { i64::MIN };
+        let times = origin.times.clone().unwrap_or(since..=until.unwrap_or(i64::MAX));
+        if times.is_empty() {
             return Err(Mistake::Start("The end is before the start.".to_owned()));
         }
-        if let Some(end) = until.take_if(|_| url.get(LATE).is_some()) {
-            filter.end_at(end);
+        if let Start::Time(time) = &mut start {
+            *time = *times.start();
         }
+        let is_counted = is_search(&filter, &times) && origin.total.is_none() && !is_live(url);
         let rules = Rules {
             direction: start.direction(),
+            counting: if is_counted {
+                Counting::AfterPage
+            } else {
+                Counting::Never
+            },
             filter: Arc::new(filter),
+            times,
             shows_uncommitted: url.get(ALL).is_some(),
             rows_max: PAGE_ROWS,
             decoder: None,
@@ -92,17 +104,45 @@ impl Wish {
         Ok(Self {
             url: url.page().without(WAIT),
             topic: url.get("name").unwrap_or_default().to_owned(),
-            origin: origin.map_err(|()| Mistake::Start("The position in this link is damaged.".to_owned()))?,
+            origin,
             is_live: is_live(url),
             rules,
             start,
-            until,
         })
     }
 
-    /// Whether the content of records matters.
+    /// Whether the list has terms or a whole time range. It then has a total.
     pub(super) fn is_search(&self) -> bool {
-        self.rules.filter.is_search()
+        is_search(&self.rules.filter, &self.rules.times)
+    }
+
+    /// The end time.
+    pub(super) fn until(&self) -> Option<i64> {
+        Some(*self.rules.times.end()).filter(|end| *end < i64::MAX)
+    }
+
+    /// The hits that are known on all pages together. A list that has grown since its first page has more than it counted.
+    pub(super) fn hits(&self, listing: &Listing) -> u64 {
+        let found = self.origin.hits_before + listing.hits() + listing.counted();
+        let counted = self.origin.total.filter(|_| listing.has_offsets_left());
+        found.max(counted.unwrap_or(0))
+    }
+
+    /// Whether [`Wish::hits`] has all hits that the list's pages will show.
+    pub(super) fn has_total(&self, listing: &Listing) -> bool {
+        let is_counted = self.origin.total.is_some() || !listing.has_offsets_left();
+        is_counted && !listing.progress.is_empty() && listing.troubles.is_empty() && listing.uncounted_batches == 0
+    }
+
+    /// The link to the page after `listing`.
+    pub(super) fn next(&self, listing: &Listing) -> Option<Url> {
+        let bookmark = Bookmark {
+            cursor: listing.next()?,
+            hits_before: self.origin.hits_before + listing.hits(),
+            total: self.has_total(listing).then(|| self.hits(listing)),
+            times: Some(self.rules.times.clone()).filter(|times| *times != ALL_TIMES),
+        };
+        Some(self.url.with(AT, bookmark))
     }
 
     /// Waits until a search may run. Other lists needn't wait.
@@ -129,8 +169,20 @@ impl Wish {
 
     /// Finds the offsets at which the list starts.
     pub(super) async fn open(&self, leaders: Leaders) -> Reader {
-        Reader::open(leaders, self.rules.clone(), self.start, self.until, self.origin.clone()).await
+        let until = self.until().filter(|_| self.url.get(LATE).is_none());
+        Reader::open(
+            leaders,
+            self.rules.clone(),
+            self.start,
+            until,
+            self.origin.cursor.clone(),
+        )
+        .await
     }
+}
+
+fn is_search(filter: &Filter, times: &RangeInclusive<i64>) -> bool {
+    filter.is_search() || (*times.start() > i64::MIN && *times.end() < i64::MAX)
 }
 
 /// Whether new records are added as they arrive. Only the first page of the newest records can be live.
@@ -159,7 +211,9 @@ fn start_of(url: &Url) -> Result<Start, Mistake> {
             "Give an age, as in 10m or 2h, or a time, as in 15:00 or 2026-01-31 12:00. A time is in the zone beside \
              the field, unless it ends with one such as +01:00.",
         )),
-        (Some("time"), Some(text)) => time_of(url, text, "This").map(Start::Time),
+        (Some("time"), Some(text)) => zone::parse_start(text, url.get(ZONE))
+            .map(Start::Time)
+            .map_err(|why| Mistake::Start(format!("The start isn't a time: {why}."))),
         _ => Ok(Start::Newest),
     }
 }
@@ -170,6 +224,22 @@ mod tests {
 
     fn wish(query: &str) -> Result<Wish, Mistake> {
         Wish::of(&Url::parse(&format!("/topic?name=a&{query}")))
+    }
+
+    #[test]
+    fn a_later_page_keeps_the_times_and_the_total_of_the_first() {
+        let first = wish("from=time&start=2h&until=1h").unwrap();
+        let mut listing = Listing::default();
+        listing.progress.push(crate::messages::read::Progress {
+            partition: 0,
+            position: 9,
+            done: 9,
+            left: 0,
+            counted: 7,
+        });
+        let second = Wish::of(&first.next(&listing).unwrap().with(START, "3h")).unwrap();
+        assert_eq!((second.start, &second.rules.times), (first.start, &first.rules.times));
+        assert_eq!((second.origin.total, second.rules.counting), (Some(7), Counting::Never));
     }
 
     #[test]
@@ -193,6 +263,7 @@ mod tests {
             "from=time",
             "from=time&start=soon",
             "at=x",
+            "at=5_x",
             "until=soon",
             "from=time&start=1h&until=2h",
             "q=key:",

@@ -102,7 +102,7 @@ fn a_list_ends_at_a_time_and_its_download_can_be_written_again() {
     let console = ConsoleProcess::start(&cluster.bootstrap(), &[]).unwrap();
     let visitor = &mut console.visitor();
     list_with(visitor, "until=1700000002000&late=1", &["0-2", "0-0"]);
-    list_with(visitor, "until=1700000002000", &["0-0"]);
+    list_with(visitor, "until=1700000002000", &["0-2", "0-0"]);
     assert!(list_with(visitor, "q=value.total%3E5", &["0-1"]).contains("1 value isn't JSON"));
 
     // The console waits only 2 s for a leader. The file's name then says that it is incomplete.

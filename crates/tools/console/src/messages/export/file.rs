@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::csv;
 use super::sheet::{Sheet, room_bytes};
-use crate::messages::read::{Direction, Listing};
+use crate::messages::read::{Counting, Direction, Listing};
 use crate::messages::row::Standing;
 use crate::messages::wish::{AT, Mistake, SCAN_BYTES, SCAN_TIME, Wish};
 use crate::problem::{Answer, Problem};
@@ -36,6 +36,7 @@ pub(crate) async fn hits(visit: &Visit) -> Answer<(String, Bytes)> {
         room_bytes(memory),
     ));
     wish.rules.rows_max = ROWS_MAX;
+    wish.rules.counting = Counting::Never;
     wish.rules.sheet = Some(Arc::clone(&sheet));
     let _turn = wish.turn(&visit.viewer).await;
     let _rows = memory.reserve(Purpose::Rows, room_bytes(memory)).await?;
@@ -78,6 +79,7 @@ fn lacks(listing: &Listing, is_full: bool) -> Vec<&'static str> {
         (!listing.troubles.is_empty(), "unreadable partitions"),
         (is_unread, "unreadable records"),
         (!listing.held_back.is_empty(), "open transaction"),
+        (!listing.unchecked.is_empty(), "late records unchecked"),
     ];
     reasons
         .into_iter()
@@ -99,9 +101,12 @@ mod tests {
             position: 5,
             done: 5,
             left: 1,
+            counted: 0,
         });
         assert_eq!(lacks(&listing, true), ["size limit"]);
         listing.troubles.insert(1, "offline".to_owned());
         assert_eq!(lacks(&listing, false), ["search limit", "unreadable partitions"]);
+        listing.unchecked.insert(0, 5);
+        assert_eq!(lacks(&listing, false).pop(), Some("late records unchecked"));
     }
 }

@@ -10,7 +10,7 @@ use http_server::Room;
 use records::{AbortedFilter, Batch, Record, Records, Tail, batches};
 
 use super::lane::Direction;
-use super::scan::Rules;
+use super::scan::{Counting, Rules};
 use super::sizes::{Unopened, records_in};
 use crate::messages::readable::{Label, Readable};
 use crate::messages::row::{Content, Excerpt, KEY_BYTES, Row, Standing};
@@ -43,6 +43,8 @@ pub(super) struct Scanned {
     pub(super) partition: i32,
     /// The matches, in the direction of reading.
     pub(super) rows: Vec<Row>,
+    /// The matches that have no row, with [`Counting::Only`].
+    pub(super) counted: u64,
     /// The offset at which reading continues.
     pub(super) position: i64,
     /// Whether the scan has stopped before the end of the chunk.
@@ -129,7 +131,8 @@ impl Chunk {
         for (batch, standing) in data {
             let header = batch.header;
             let offsets = header.base_offset.0.max(self.offsets.start)..header.next_offset().0.min(self.offsets.end);
-            if offsets.is_empty() || (standing == Standing::Aborted && !rules.shows_uncommitted) {
+            let is_early = !header.understates_timestamps() && header.largest_timestamp().0 < *rules.times.start();
+            if offsets.is_empty() || is_early || (standing == Standing::Aborted && !rules.shows_uncommitted) {
                 continue;
             }
             let room = rows_max.saturating_sub(scanned.rows.len());
@@ -222,7 +225,11 @@ fn matches_in(
     // Field names, symbols and numbers aren't in the bytes of a record with a schema.
     let decodes = (has_schemas && rules.decoder.as_ref().is_some_and(|it| !it.lacks_registry()))
         || (rules.show_as.converts() && filter.is_search());
-    let is_whole = *offsets == (batch.header.base_offset.0..batch.header.next_offset().0);
+    let header = &batch.header;
+    // A stray timestamp within the batch at worst adds its record to the unread ones.
+    let is_whole = *offsets == (header.base_offset.0..header.next_offset().0)
+        && rules.times.contains(&header.base_timestamp.0)
+        && rules.times.contains(&header.max_timestamp.0);
     if !decodes && (is_whole || unread.is_empty()) && !filter.may_match(&payload, has_binary) {
         scanned.unread = scanned.unread + unread;
         return Ok(found);
@@ -231,7 +238,7 @@ fn matches_in(
     let started = Instant::now();
     for record in records {
         let record = record?;
-        if !offsets.contains(&record.offset.0) {
+        if !offsets.contains(&record.offset.0) || !rules.times.contains(&record.timestamp.0) {
             continue;
         }
         ensure!(
@@ -246,7 +253,9 @@ fn matches_in(
         if !filter.matches(shown) {
             continue;
         }
-        if rules.direction == Direction::Backward {
+        if rules.counting == Counting::Only {
+            scanned.counted += 1;
+        } else if rules.direction == Direction::Backward {
             found.push_front((record, before));
             found.truncate(room);
         } else {

@@ -104,6 +104,8 @@ pub(crate) struct Lane {
     pub(super) unscanned: Range<i64>,
     /// The matches that wait for their turn in the merge.
     pub(super) rows: VecDeque<Row>,
+    /// The matches that were counted instead of listed.
+    pub(super) counted: u64,
     /// See [`Scanned::frontier`].
     pub(super) frontier: Option<i64>,
     /// Why the partition was given up.
@@ -127,6 +129,7 @@ impl Lane {
             unfetched: whole.clone(),
             whole,
             rows: VecDeque::new(),
+            counted: 0,
             frontier: None,
             trouble: None,
             window: 1,
@@ -230,6 +233,7 @@ impl Lane {
         }
         self.frontier = scanned.frontier.or(self.frontier);
         self.rows.extend(scanned.rows);
+        self.counted += scanned.counted;
     }
 }
 

@@ -12,8 +12,9 @@ use tokio::time::{Instant, timeout_at};
 use super::chunk::Scanned;
 use super::cursor::Cursor;
 use super::lane::{Ask, Direction, Lane, Miss};
+use super::late::{Ends, Span};
 use super::leaders::{Leaders, Listed};
-use super::scan::{Listing, ROUND_BYTES, Rules, Scan, Work};
+use super::scan::{Counting, Listing, ROUND_BYTES, Rules, Scan, Work};
 use super::sizes::{ROW_BYTES, round_bytes, scan_bytes, waiting_rows};
 use crate::problem::Answer;
 use crate::shares::{self, Share};
@@ -22,6 +23,8 @@ use crate::shares::{self, Share};
 const MAX_TIMESTAMP: i64 = -3;
 /// With more partitions than this, a list asks for their largest timestamps first. Most then needn't be fetched.
 const FEW_PARTITIONS: usize = 64;
+/// The time for all probes of a time range.
+const PROBE_TIME: Duration = Duration::from_secs(3);
 
 /// Where a list starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,8 +82,8 @@ impl Reader {
         Self::new(leaders, scan)
     }
 
-    /// Finds the offsets of a list that begins at `start`, and has come as far as `origin`. Each partition ends before
-    /// its first record with a timestamp after `until`.
+    /// Finds the offsets of a list that begins at `start`, and has come as far as `origin`. With `until`, a long
+    /// partition ends soon after its records have passed that time.
     pub(crate) async fn open(
         mut leaders: Leaders,
         mut rules: Rules,
@@ -103,7 +106,7 @@ impl Reader {
         let stable = ask.offsets(LATEST, Isolation::Committed).await.offsets;
         let first = ask.offsets(EARLIEST, Isolation::Uncommitted).await.offsets;
         let by_time = match start {
-            Start::Time(time) => ask.offsets(time, Isolation::Uncommitted).await,
+            Start::Time(time) => ask.offsets(time.max(0), Isolation::Uncommitted).await,
             _ => Listed::default(),
         };
         let later = match until {
@@ -112,14 +115,15 @@ impl Reader {
         };
         let partitions = ask.partitions;
         let mut newest = Listed::default();
-        if start == Start::Newest && until.is_none() && partitions.len() > FEW_PARTITIONS && !rules.filter.is_search() {
+        let has_end = *rules.times.end() < i64::MAX;
+        if start == Start::Newest && !has_end && partitions.len() > FEW_PARTITIONS && !rules.filter.is_search() {
             let partitions = partitions.clone();
             newest = leaders.offsets(partitions, MAX_TIMESTAMP, Isolation::Uncommitted).await;
         }
-        let mut lanes = Vec::new();
+        let mut spans = BTreeMap::new();
         for partition in partitions {
             let of = |offsets: &BTreeMap<i32, i64>| offsets.get(&partition).copied().filter(|found| *found >= 0);
-            let high = of(&high).unwrap_or(0).min(of(&later.offsets).unwrap_or(i64::MAX));
+            let high = of(&high).unwrap_or(0);
             let stable = of(&stable).unwrap_or(0).min(high);
             let end = if rules.shows_uncommitted { high } else { stable };
             let wanted = match start {
@@ -128,13 +132,24 @@ impl Reader {
                 Start::Offset(offset) => offset,
                 Start::Time(_) => of(&by_time.offsets).unwrap_or(end),
             };
-            // An age or a negative offset has moved on since the first page.
+            // A negative offset has moved on since the first page.
             let wanted = of(&listing.origin.0).map_or(wanted, |position| wanted.min(position));
-            let mut lane = Lane::new(partition, wanted.max(of(&first).unwrap_or(0)).min(end)..end, stable);
-            lane.frontier = of(&newest.timestamps);
-            lanes.push(lane);
+            let start = wanted.max(of(&first).unwrap_or(0)).min(end);
+            let later = of(&later.offsets).unwrap_or(end).clamp(start, end);
+            spans.insert(partition, Span { start, later, end });
             if end < high {
                 listing.held_back.insert(partition, high.abs_diff(end));
+            }
+        }
+        let cuts = Box::pin(cuts(&leaders, &rules, Ends::new(&spans), &stable)).await;
+        let mut lanes = Vec::new();
+        for (partition, Span { start, end, .. }) in spans {
+            let cut = cuts.get(&partition).copied().unwrap_or(end);
+            let mut lane = Lane::new(partition, start..cut, stable.get(&partition).copied().unwrap_or(0));
+            lane.frontier = newest.timestamps.get(&partition).copied().filter(|time| *time >= 0);
+            lanes.push(lane);
+            if cut < end {
+                listing.unchecked.insert(partition, end.abs_diff(cut));
             }
         }
         let scan = Scan::new(rules, lanes, listing);
@@ -161,7 +176,7 @@ impl Reader {
         }
     }
 
-    /// Whether the page is full, or nothing more can be read.
+    /// Whether the page is full and needs no count, or nothing more can be read.
     pub(crate) fn is_finished(&self) -> bool {
         self.scan.is_finished()
     }
@@ -216,6 +231,33 @@ impl Reader {
             asks.clear();
         }
         Ok((asks, room))
+    }
+}
+
+/// Runs the probes of a time range. One that fails settles its margin, because the list reports what is beyond.
+async fn cuts(leaders: &Leaders, rules: &Rules, mut ends: Ends, stable: &BTreeMap<i32, i64>) -> BTreeMap<i32, i64> {
+    let rules = Rules {
+        direction: Direction::Forward,
+        filter: Arc::default(),
+        times: 0..=*rules.times.end(),
+        counting: Counting::Only,
+        shows_uncommitted: true,
+        rows_max: 0,
+        sheet: None,
+        ..rules.clone()
+    };
+    let deadline = Instant::now() + PROBE_TIME;
+    loop {
+        let lane = |(partition, offsets)| Lane::new(partition, offsets, stable.get(&partition).copied().unwrap_or(0));
+        let lanes = Vec::from_iter(ends.probes().into_iter().map(lane));
+        if lanes.is_empty() {
+            return ends.cuts();
+        }
+        let mut reader = Reader::over(leaders.clone(), rules.clone(), lanes);
+        reader.read(PROBE_TIME, deadline, u64::MAX).await.ok();
+        for lane in reader.finish().progress {
+            ends.on_probed(lane.partition, lane.counted > 0);
+        }
     }
 }
 

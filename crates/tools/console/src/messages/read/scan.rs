@@ -5,7 +5,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use admin::schemas::Decoder;
@@ -33,11 +33,24 @@ const WAITING_ROWS_MIN: usize = 2;
 /// The first window of a search, in offsets.
 const SEARCH_WINDOW: i64 = 256;
 
+/// Whether a scan counts the matches that it doesn't list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Counting {
+    /// The scan ends with its page.
+    Never,
+    /// The scan goes on with [`Counting::Only`] when its page is full.
+    AfterPage,
+    Only,
+}
+
 /// What a scan lists.
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
     pub(crate) direction: Direction,
     pub(crate) filter: Arc<Filter>,
+    /// The timestamps that match.
+    pub(crate) times: RangeInclusive<i64>,
+    pub(crate) counting: Counting,
     /// Whether the records of aborted and open transactions are listed.
     pub(crate) shows_uncommitted: bool,
     pub(crate) rows_max: usize,
@@ -47,6 +60,13 @@ pub(crate) struct Rules {
     pub(crate) columns: Arc<[Column]>,
     /// The file, if the list is downloaded.
     pub(crate) sheet: Option<Arc<Sheet>>,
+}
+
+impl Rules {
+    /// Whether the scan probably reads far more than it lists.
+    fn is_search(&self) -> bool {
+        self.filter.is_search() || self.counting != Counting::Never
+    }
 }
 
 /// How far a scan has come in one partition.
@@ -59,6 +79,8 @@ pub(crate) struct Progress {
     pub(crate) done: u64,
     /// The offsets that are left.
     pub(crate) left: u64,
+    /// The matches beyond the page.
+    pub(crate) counted: u64,
 }
 
 /// The result of a scan so far.
@@ -70,12 +92,18 @@ pub(crate) struct Listing {
     pub(crate) troubles: BTreeMap<i32, String>,
     /// The number of offsets that an open transaction holds back, by partition.
     pub(crate) held_back: BTreeMap<i32, u64>,
+    /// The number of offsets after a time range that aren't read, by partition (LISTING-4).
+    pub(crate) unchecked: BTreeMap<i32, u64>,
+    /// The number of batches beyond the page that can't be read.
+    pub(crate) uncounted_batches: u64,
     /// The first key or value that doesn't fit its schema or its chosen shape.
     pub(crate) undecoded: Option<Label>,
     /// What the search couldn't look into, among the scanned records.
     pub(crate) unread: Unread,
     /// The cursor with which the scan has started.
     pub(crate) origin: Cursor,
+    /// The end of the page, if the scan has gone on to count.
+    pub(crate) page_end: Option<Cursor>,
     pub(crate) scanned_records: u64,
     /// The size of the scanned records after decompression.
     pub(crate) scanned_bytes: u64,
@@ -85,12 +113,30 @@ pub(crate) struct Listing {
 impl Listing {
     /// Where the next page starts. `None` if no readable partition has anything left.
     pub(crate) fn next(&self) -> Option<Cursor> {
+        (self.has_offsets_left() || self.counted() + self.uncounted_batches > 0).then(|| self.cursor())
+    }
+
+    /// Whether the scan has stopped before the end of a readable partition.
+    pub(crate) fn has_offsets_left(&self) -> bool {
         let has_more = |lane: &Progress| lane.left > 0 && !self.troubles.contains_key(&lane.partition);
-        self.progress.iter().any(has_more).then(|| self.cursor())
+        self.progress.iter().any(has_more)
+    }
+
+    /// The number of matches on the page.
+    pub(crate) fn hits(&self) -> u64 {
+        self.rows.iter().filter(|row| row.content.is_ok()).count() as u64
+    }
+
+    /// The number of matches that were found beyond the page.
+    pub(crate) fn counted(&self) -> u64 {
+        self.progress.iter().map(|lane| lane.counted).sum()
     }
 
     /// Where reading continues. A partition that couldn't be opened keeps the position that it had.
     pub(crate) fn cursor(&self) -> Cursor {
+        if let Some(end) = &self.page_end {
+            return end.clone();
+        }
         let mut cursor = self.origin.clone();
         let positions = self.progress.iter().map(|lane| (lane.partition, lane.position));
         cursor.0.extend(positions);
@@ -144,11 +190,7 @@ impl Scan {
         let share = (2 * rules.rows_max / lanes.len().max(1))
             .min(rules.rows_max)
             .max(WAITING_ROWS_MIN);
-        let window = if rules.filter.is_search() {
-            SEARCH_WINDOW
-        } else {
-            share as i64
-        };
+        let window = if rules.is_search() { SEARCH_WINDOW } else { share as i64 };
         let prepare = |mut lane: Lane| {
             lane.window = window;
             if let Some(position) = listing.origin.0.get(&lane.partition) {
@@ -174,10 +216,12 @@ impl Scan {
         }
     }
 
-    /// Whether the page is full, or nothing more can be read.
+    /// Whether the page is full and needs no count, or nothing more can be read.
     pub(super) fn is_finished(&self) -> bool {
         let is_full = self.rules.sheet.as_ref().is_some_and(|sheet| sheet.is_full());
-        is_full || self.rows_left() == 0 || !self.lanes.values().any(Lane::is_open)
+        is_full
+            || (self.rows_left() == 0 && self.rules.counting == Counting::Never)
+            || !self.lanes.values().any(Lane::is_open)
     }
 
     /// Whether fetched chunks wait for their scan.
@@ -192,7 +236,7 @@ impl Scan {
 
     /// The Fetches of the next round, of about `bytes_max` bytes at most. The lanes that hold up the merge come first.
     pub(super) fn plan(&self, bytes_max: usize) -> Vec<Ask> {
-        let is_search = self.rules.filter.is_search();
+        let is_search = self.rules.is_search();
         if bytes_max == 0 || (self.has_work() && !is_search) {
             return Vec::new();
         }
@@ -270,6 +314,7 @@ impl Scan {
                 position,
                 done: position.abs_diff(direction.near(&lane.whole)),
                 left: position.abs_diff(direction.far(&lane.unscanned)),
+                counted: lane.counted,
             });
             let trouble = lane.trouble.clone().map(|reason| (lane.partition, reason));
             listing.troubles.extend(trouble);
@@ -296,6 +341,18 @@ impl Scan {
             };
             self.listing.rows.push(row);
         }
+        if self.rules.counting == Counting::AfterPage {
+            self.listing.page_end = Some(self.listing().cursor());
+            self.rules.counting = Counting::Only;
+        }
+        if self.rules.counting == Counting::Only {
+            for lane in self.lanes.values_mut() {
+                for row in lane.rows.drain(..) {
+                    lane.counted += u64::from(row.content.is_ok());
+                    self.listing.uncounted_batches += u64::from(row.content.is_err());
+                }
+            }
+        }
     }
 
     /// The lane with the highest rank is next in the list.
@@ -314,6 +371,10 @@ impl Scan {
 
     fn rows_per_lane(&self) -> usize {
         let share = self.waiting_rows_max / self.lanes.len().max(1);
-        share.max(WAITING_ROWS_MIN).min(self.rows_left())
+        match self.rules.counting {
+            // Only a batch that can't be read has a row.
+            Counting::Only => 1,
+            Counting::Never | Counting::AfterPage => share.max(WAITING_ROWS_MIN).min(self.rows_left()),
+        }
     }
 }

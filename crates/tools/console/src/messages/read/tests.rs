@@ -18,12 +18,13 @@ use super::lane::{Ask, Miss};
 use super::leaders::Answers;
 use super::scan::Scan;
 use super::sizes::scan_bytes;
-use super::{Cursor, Direction, Lane, Listing, Rules};
+use super::{Counting, Cursor, Direction, Lane, Listing, Rules};
 use crate::messages::row::{Row, Standing};
 use crate::messages::search::{Filter, Unread};
 use crate::messages::show_as::ShowAs;
+use crate::messages::wish::ALL_TIMES;
 
-const SEEDS: u64 = 150;
+const SEEDS: u64 = 300;
 
 /// A partition, with the truth about its records.
 #[derive(Default)]
@@ -195,6 +196,8 @@ fn rules(direction: Direction, search: &str, shows_uncommitted: bool, rows_max: 
     Rules {
         direction,
         filter: Arc::new(Filter::parse(search).unwrap()),
+        times: ALL_TIMES,
+        counting: Counting::Never,
         shows_uncommitted,
         rows_max,
         decoder: None,
@@ -251,13 +254,17 @@ fn page_in(
 
 /// The rows of all pages. With `stops`, pages end early and Fetches fail.
 fn all_pages(logs: &[Log], rules: &Rules, mut stops: Option<&mut StdRng>) -> Vec<Row> {
-    let (mut rows, mut cursor) = (Vec::new(), Cursor::default());
+    let (mut rows, mut cursor, mut totals) = (Vec::new(), Cursor::default(), Vec::new());
     for _ in 0..10_000 {
         let rounds = stops.as_mut().map_or(1_000, |random| random.random_range(1..12));
         let fails = |_| stops.as_mut().is_some_and(|random| random.random_bool(0.1));
         let listing = page(scan_of(logs, rules, cursor), logs, rounds, fails);
         rows.extend(listing.rows.iter().cloned());
+        if !listing.has_offsets_left() && listing.troubles.is_empty() && listing.uncounted_batches == 0 {
+            totals.push(rows.len() + listing.counted() as usize);
+        }
         if listing.next().is_none() && listing.troubles.is_empty() {
+            assert!(totals.iter().all(|total| *total == rows.len()), "{totals:?}");
             return rows;
         }
         assert!(stops.is_some() || listing.rows.len() == rules.rows_max);
@@ -273,10 +280,18 @@ fn check(seed: u64, (search, is_hit): Search) {
         .map(|_| Log::random(&mut random, is_orderly))
         .collect();
     let direction = *[Direction::Forward, Direction::Backward].choose(&mut random).unwrap();
-    let rules = rules(direction, search, random.random(), random.random_range(1..30));
+    let mut rules = rules(direction, search, random.random(), random.random_range(1..30));
+    rules.counting = *[Counting::Never, Counting::AfterPage].choose(&mut random).unwrap();
+    if random.random() {
+        let since = 1_000_000 + random.random_range(-200..400);
+        rules.times = since..=since + random.random_range(0..400);
+    }
     let rows = all_pages(&logs, &rules, (!is_orderly).then_some(&mut random));
     for (partition, log) in (0..).zip(&logs) {
-        let hits = log.records.iter().filter(|(_, record, _)| is_hit(record));
+        let hits = log
+            .records
+            .iter()
+            .filter(|(_, record, _)| is_hit(record) && rules.times.contains(&record.timestamp.0));
         let mut expected: Vec<_> = hits
             .map(|(offset, _, by)| (*offset, log.standing(*offset, *by)))
             .collect();

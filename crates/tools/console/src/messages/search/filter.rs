@@ -14,8 +14,6 @@ pub(super) enum Condition {
     /// The term with this index.
     Term(usize),
     Tombstone,
-    /// The record's timestamp is at most this.
-    Until(i64),
     Not(Box<Condition>),
     All(Vec<Condition>),
     Any(Vec<Condition>),
@@ -33,7 +31,6 @@ impl Condition {
         match self {
             Self::Term(index) => terms[*index].matches(record),
             Self::Tombstone => record.value.is_none(),
-            Self::Until(end) => record.timestamp.0 <= *end,
             Self::Not(inner) => !inner.matches(terms, record),
             Self::All(parts) => parts.iter().all(|part| part.matches(terms, record)),
             Self::Any(parts) => parts.iter().any(|part| part.matches(terms, record)),
@@ -43,7 +40,7 @@ impl Condition {
     fn may_match(&self, term_may_match: &impl Fn(usize) -> bool) -> bool {
         match self {
             Self::Term(index) => term_may_match(*index),
-            Self::Tombstone | Self::Until(_) | Self::Not(_) => true,
+            Self::Tombstone | Self::Not(_) => true,
             Self::All(parts) => parts.iter().all(|part| part.may_match(term_may_match)),
             Self::Any(parts) => parts.iter().any(|part| part.may_match(term_may_match)),
         }
@@ -64,13 +61,6 @@ impl Filter {
     /// Whether the content of records matters.
     pub(crate) fn is_search(&self) -> bool {
         self.condition != Condition::default()
-    }
-
-    /// Leaves out the records with a timestamp after `end`.
-    pub(crate) fn end_at(&mut self, end: i64) {
-        let mut parts = Vec::from_iter(self.is_search().then(|| self.condition.clone()));
-        parts.push(Condition::Until(end));
-        self.condition = Condition::All(parts);
     }
 
     /// Those of the topic's partitions that are to be read.
@@ -150,6 +140,10 @@ mod tests {
             ("müller", r"M\u00fcller"),
             ("value:ü", r"\u00FC"),
             ("🦀", r"\ud83e\udd80"),
+            ("https://shop.example/a", r"https:\/\/shop.example\/a"),
+            ("/a?b=1&c=2", r"\/a?b\u003d1\u0026c\u003D2"),
+            (r"c:\temp", r"C:\\temp"),
+            ("köln/bonn", r"K\u00d6LN/Bonn"),
         ] {
             let (filter, value) = (Filter::parse(search).unwrap(), format!(r#"{{"name":"{written}"}}"#));
             assert!(filter.may_match(value.as_bytes(), false), "{value}");
@@ -157,5 +151,8 @@ mod tests {
             assert_eq!(Vec::from_iter(marks.into_iter().map(|mark| &value[mark])), [written]);
         }
         assert!(!Filter::parse("müller").unwrap().may_match(br"M\u00f6ller", false));
+        assert!(!Filter::parse("a/b").unwrap().may_match(br"a\\/b \u12", false));
+        let marks = Filter::parse("a/b").unwrap().marks(Part::Value, br"\/ a\/b a/b \\");
+        assert_eq!(marks, [3..7, 8..11]);
     }
 }

@@ -17,7 +17,6 @@ impl Filter {
         match condition {
             Condition::Term(index) => self.terms[*index].meaning(),
             Condition::Tombstone => "the record is a tombstone".to_owned(),
-            Condition::Until(_) => "its time isn't after the end".to_owned(),
             Condition::Not(inner) => format!("not ({})", self.words(inner, false)),
             Condition::All(parts) => joined(parts, " and "),
             Condition::Any(parts) => joined(parts, " or "),

@@ -32,7 +32,7 @@ pub(crate) enum Phase {
     Reading,
     /// The limit of time or bytes is reached.
     Stopped,
-    /// The page is full, or nothing is left.
+    /// The page is full and needs no count, or nothing is left.
     Finished,
 }
 
@@ -71,7 +71,9 @@ impl List<'_> {
     /// The children of [`END`].
     pub(crate) fn end(&self) -> Markup {
         let url = &self.wish.url;
-        if matches!(self.phase, Phase::Waiting | Phase::Reading) {
+        let is_counting = self.listing.page_end.is_some();
+        let is_running = matches!(self.phase, Phase::Waiting | Phase::Reading);
+        if is_running && !is_counting {
             return html! {
                 div.awaited {
                     @for _ in 0..3 { (ui::loading()) }
@@ -79,23 +81,23 @@ impl List<'_> {
                 }
             };
         }
-        let next = self.listing.next().filter(|_| !self.wish.is_live);
+        let next = self.wish.next(self.listing).filter(|_| !self.wish.is_live);
         let is_later_page = url.get(AT).is_some();
         let (first, further) = match self.wish.start {
             Start::Newest => ("Newest", "Older"),
             _ => ("First page", "Newer"),
         };
-        let is_stopped = self.phase == Phase::Stopped;
+        let is_stopped = self.is_paused();
         html! {
             // The script doesn't ask for the feed of a complete list again.
-            @if !self.wish.is_live { span hidden data-complete {} }
+            @if !self.wish.is_live && !is_running { span hidden data-complete {} }
             @if self.listing.rows.is_empty() { (self.empty()) }
             @if !self.wish.is_live && !self.listing.rows.is_empty() { (downloads(url, bytes_max(&self.visit.viewer.share.memory))) }
             @if next.is_some() || is_later_page {
                 nav.pages aria-label="Pages of messages" {
                     @if is_later_page { a.button href=(url.without(AT)) data-top { (Icon::Left) (first) } }
                     @if let Some(next) = next {
-                        a.button.primary[is_stopped] href=(url.with(AT, next)) rel="next" data-top {
+                        a.button.primary[is_stopped] href=(next) rel="next" data-top {
                             @if is_stopped { "Continue" } @else { (further) }
                             (Icon::Right)
                         }
@@ -103,6 +105,11 @@ impl List<'_> {
                 }
             }
         }
+    }
+
+    /// Whether a limit has stopped the search before its page was full.
+    pub(super) fn is_paused(&self) -> bool {
+        self.phase == Phase::Stopped && self.listing.page_end.is_none()
     }
 
     fn empty(&self) -> Markup {
@@ -115,16 +122,21 @@ impl List<'_> {
                 "Nothing to show",
                 "Some records can't be read now. The reason is above.",
             ),
+            _ if !self.listing.unchecked.is_empty() => (
+                "Nothing in what was read",
+                "Late records may be in the offsets that weren't read. Their number is above.",
+            ),
             _ if !self.listing.unread.is_empty() => (
                 "No hit in what could be read",
                 "The search couldn't look into some records. Their number is above.",
             ),
             _ if wish.url.get(AT).is_some() => ("Nothing further", "The pages before this one have it all."),
-            _ if wish.is_search() => (
+            _ if wish.rules.filter.is_search() => (
                 "No record matches",
                 "The line above says how the search was understood.",
             ),
-            _ if wish.until.is_some() => ("No records up to this time", "Try a later end."),
+            _ if wish.is_search() => ("No records in this time range", "Try an earlier start or a later end."),
+            _ if wish.until().is_some() => ("No records up to this time", "Try a later end."),
             Start::Offset(_) | Start::Time(_) => ("No records from here on", "Try an earlier start."),
             Start::Newest | Start::Oldest => return self.without_records(),
         };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 
 use super::list::{List, Phase};
-use crate::messages::read::{Listing, Progress};
+use crate::messages::read::{Listing, Progress, Start};
 use crate::messages::tail::ROWS_PER_SECOND;
 use crate::messages::wish::{ALL, AT, LATE, Wish};
 use crate::ui::{self, Tone, chart, format};
@@ -20,17 +20,9 @@ const REASONS_MAX: usize = 3;
 /// The figures of a search, which unfold to a bar for each partition.
 pub(super) fn progress(list: &List<'_>) -> Markup {
     let listing = list.listing;
-    let hits = format::plural(listing.rows.len(), if list.wish.is_search() { "hit" } else { "record" });
-    let headline = match list.phase {
-        Phase::Waiting => "Waiting for other searches".to_owned(),
-        Phase::Reading => format!("Searching: {hits}"),
-        Phase::Stopped => format!("Paused with {hits}"),
-        Phase::Finished if listing.next().is_some() => format!("{hits} on this page"),
-        Phase::Finished => hits,
-    };
     let sum = |of: fn(&Progress) -> u64| listing.progress.iter().map(of).fold(0, u64::saturating_add);
     let whole = share(sum(|lane| lane.done), sum(|lane| lane.left));
-    let is_stopped = list.phase == Phase::Stopped;
+    let is_stopped = list.is_paused();
     let mut lanes: Vec<&Progress> = listing.progress.iter().collect();
     if lanes.len() > BARS_MAX {
         lanes.sort_by_key(|lane| std::cmp::Reverse(lane.left));
@@ -39,7 +31,7 @@ pub(super) fn progress(list: &List<'_>) -> Markup {
         // A patch leaves an element open or closed, so the open one is another element.
         details.progress id=[is_stopped.then_some("search-paused")] open[is_stopped] {
             summary {
-                strong { (headline) }
+                strong { (headline(list)) }
                 @if !lanes.is_empty() {
                     span.muted {
                         "Read " (format::plural(listing.scanned_records, "record")) ", "
@@ -60,6 +52,28 @@ pub(super) fn progress(list: &List<'_>) -> Markup {
                     li.muted { "and " (format::exact(lanes.len() - BARS_MAX)) " with less left" }
                 }
             }
+        }
+    }
+}
+
+/// The hits of all pages, and which of them this page has.
+fn headline(list: &List<'_>) -> String {
+    let (wish, listing) = (list.wish, list.listing);
+    let (before, all) = (wish.origin.hits_before, wish.hits(listing));
+    let hits = format::plural(all, if wish.rules.filter.is_search() { "hit" } else { "record" });
+    let total = match list.phase {
+        Phase::Waiting => return "Waiting for other searches".to_owned(),
+        Phase::Reading => return format!("Searching: {hits}"),
+        _ if list.is_paused() => return format!("Paused with {hits}"),
+        _ if !wish.has_total(listing) => format!("{hits} or more"),
+        _ if !listing.unchecked.is_empty() => format!("{hits} in what was read"),
+        _ => hits,
+    };
+    match listing.hits() {
+        here if here == 0 || here == all => total,
+        here => {
+            let (first, last) = (format::exact(before + 1), format::exact(before + here));
+            format!("{total}, {first} to {last} on this page")
         }
     }
 }
@@ -94,6 +108,7 @@ pub(super) fn notes(wish: &Wish, listing: &Listing) -> Markup {
         by_reason.entry(reason).or_default().push(*partition);
     }
     let held_back = listing.held_back.values().copied().fold(0, u64::saturating_add);
+    let unchecked = listing.unchecked.values().copied().fold(0, u64::saturating_add);
     html! {
         (understood(wish))
         @for (count, noun, needs_json) in wish.rules.filter.gaps(listing.unread) {
@@ -114,6 +129,13 @@ pub(super) fn notes(wish: &Wish, listing: &Listing) -> Markup {
                 "Some records are shown and searched as bytes"
                 @if let Some(id) = label.id { ". Schema " (id.to_string()) } ": "
                 (format::prose(label.failure.as_deref().unwrap_or_default()))
+            }))
+        }
+        @if unchecked > 0 {
+            (ui::note(Tone::Warning, html! {
+                "Reading ends where the timestamps have stayed after the end time. The " (format::plural(unchecked, "later offset"))
+                " of " (named(&Vec::from_iter(listing.unchecked.keys().copied()))) " may have records that arrived late. "
+                a href=(wish.url.without(AT).with(LATE, 1)) { "Read them too" }
             }))
         }
         @if held_back > 0 {
@@ -137,10 +159,11 @@ fn understood(wish: &Wish) -> Markup {
                 @if let Some(hint) = filter.hint() { span.muted { (format::prose(&format::name(&hint))) } }
             }
         }
-        @if let Some(until) = wish.until {
+        @if let Some(until) = wish.until() {
             p.understood.muted {
-                "Each partition ends before its first record after " (format::exact_time(until)) ". "
-                a href=(wish.url.without(AT).with(LATE, 1)) { "Also search for records that arrived late" }
+                "Records with a timestamp "
+                @if let Start::Time(since) = wish.start { "from " (format::exact_time(since)) " " }
+                "up to " (format::exact_time(until)) "."
             }
         }
     }

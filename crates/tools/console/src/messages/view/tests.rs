@@ -93,6 +93,7 @@ fn a_paused_search_offers_to_continue_and_names_what_it_lacks() {
         position,
         done: 750,
         left,
+        counted: 0,
     };
     let listing = Listing {
         progress: vec![lane(0, 500, 500), lane(1, 0, 0)],
@@ -118,6 +119,41 @@ fn a_paused_search_offers_to_continue_and_names_what_it_lacks() {
         "record=3-0",
     ] {
         assert!(shown.contains(expected), "{expected}: {shown}");
+    }
+}
+
+#[test]
+fn every_page_has_the_total_or_says_that_it_is_unknown() {
+    let listing = |left, counted, page_end: Option<&str>| Listing {
+        progress: vec![Progress {
+            partition: 0,
+            position: 9,
+            done: 9,
+            left,
+            counted,
+        }],
+        page_end: page_end.map(|text| text.parse().unwrap()),
+        ..Listing::default()
+    };
+    let unchecked = Listing {
+        unchecked: BTreeMap::from([(0, 200_000)]),
+        ..listing(0, 0, None)
+    };
+    #[rustfmt::skip]
+    let cases = [
+        ("", listing(0, 2535, Some("5")), Phase::Finished, ["2,536 hits, 1 to 1 on this page", "at=5_1_2536\""]),
+        ("", listing(7, 2000, Some("5")), Phase::Stopped, ["2,001 hits or more, 1 to 1", "at=5_1_\""]),
+        ("", listing(7, 2000, Some("5")), Phase::Reading, ["Searching: 2,001 hits", "Older"]),
+        ("&at=5_50_2536", listing(7, 0, None), Phase::Finished, ["2,536 hits, 51 to 51", "at=9_51_2536\""]),
+        ("&at=5_2535_2536", listing(0, 0, None), Phase::Finished, ["2,536 hits, 2,536 to 2,536", "Newest"]),
+        ("&until=1h", unchecked, Phase::Finished, ["1 hit in what was read", "200,000 later offsets of partition 0"]),
+    ];
+    for (query, listing, phase, expected) in cases {
+        let shown = card(&format!("q=key:script{query}"), None, listing, phase);
+        assert!(
+            expected.iter().all(|text| shown.contains(text)),
+            "{expected:?}: {shown}"
+        );
     }
 }
 
