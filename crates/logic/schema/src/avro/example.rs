@@ -20,6 +20,10 @@ pub(super) fn value(types: &[Type], id: Id, trail: &mut Trail) -> Option<Json> {
             Kind::Int | Kind::Long | Kind::Float | Kind::Double => Json::Number(1.into()),
             Kind::String if text_member(&of.properties, "logicalType") == Some("uuid") => Json::String(UUID.into()),
             Kind::String => Json::String(TEXT.into()),
+            // The digits 1 and the scale 2.
+            Kind::Bytes if text_member(&of.properties, "logicalType") == Some("big-decimal") => {
+                Json::String("AgEE".into())
+            }
             Kind::Bytes => Json::String(BASE64_STANDARD.encode(TEXT)),
             Kind::Fixed(size) => Json::String(BASE64_STANDARD.encode([0; LENGTH_MAX].get(..size)?)),
             Kind::Enum => Json::String(of.symbols.first()?.clone()),

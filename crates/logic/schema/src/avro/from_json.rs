@@ -8,10 +8,12 @@ use std::mem;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Number;
 
-use super::java_json::non_finite;
+use super::java_json::{non_finite, text_member};
+use super::logical::Logical;
 use super::reader::{Fit, deeper, misfit, within};
 use super::types::{Field, Id, Kind, Type};
 use crate::Misfit;
+use crate::example::UUID;
 use crate::json_tree::Json;
 
 /// Unions within unions, and defaults within defaults, can multiply the work.
@@ -186,7 +188,12 @@ impl Writer<'_> {
         match (of.kind, json) {
             (Kind::Null, Json::Null) => {}
             (Kind::Boolean, Json::Bool(value)) => self.out.push(u8::from(*value)),
-            (Kind::String, Json::String(text)) => self.with_length(text.as_bytes()),
+            (Kind::String, Json::String(text)) => {
+                if is_named(of, "uuid") {
+                    Logical::Uuid.parse_bytes(text, None)?;
+                }
+                self.with_length(text.as_bytes());
+            }
             (Kind::Enum, Json::String(symbol)) => self.integer(*of.positions.get(symbol)? as i64),
             (Kind::Int | Kind::Long, _) => {
                 let (value, text) = match json {
@@ -194,6 +201,9 @@ impl Writer<'_> {
                     Json::String(text) => (of.logical?.parse_integer(text)?, Some(text)),
                     _ => return None,
                 };
+                if of.logical.is_some_and(|logical| !logical.admits(value)) {
+                    return None;
+                }
                 self.integer(if of.kind == Kind::Int {
                     i32::try_from(value).ok()?.into()
                 } else {
@@ -239,7 +249,7 @@ impl Writer<'_> {
         } else {
             None
         };
-        match (json, of.logical) {
+        let found = match (json, of.logical) {
             (Json::String(text), _) if self.in_default => Some((
                 text.chars()
                     .map(|next| u8::try_from(next).ok())
@@ -256,7 +266,12 @@ impl Writer<'_> {
                 Some((logical.parse_bytes(&digits(number)?, size)?, CHANGED))
             }
             _ => None,
-        }
+        };
+        // Java's BigInteger needs at least one byte.
+        found.filter(|(bytes, _)| match of.logical {
+            Some(Logical::Decimal(_)) => !bytes.is_empty(),
+            _ => of.kind != Kind::Bytes || !is_named(of, "big-decimal") || is_big_decimal(bytes),
+        })
     }
 
     fn integer(&mut self, value: i64) {
@@ -271,6 +286,8 @@ impl Writer<'_> {
     fn expected(&self, of: &Type) -> Box<Misfit> {
         let wanted = match (of.kind, of.logical) {
             (_, Some(logical)) => format!("{logical}, such as \"{}\"", logical.example()),
+            (Kind::String, _) if is_named(of, "uuid") => format!("uuid, such as \"{UUID}\""),
+            (Kind::Bytes, _) if is_named(of, "big-decimal") => "a big-decimal's digits and scale, in base64".into(),
             (Kind::Int, _) => "an int (a whole number of 32 bits)".into(),
             (Kind::Long, _) => "a long (a whole number of 64 bits)".into(),
             (Kind::Bytes, _) => "bytes in base64".into(),
@@ -283,6 +300,19 @@ impl Writer<'_> {
         };
         misfit(format!("expected {wanted}"))
     }
+}
+
+/// Whether the type has this logical type, which has no text of its own.
+fn is_named(of: &Type, logical_type: &str) -> bool {
+    text_member(&of.properties, "logicalType") == Some(logical_type)
+}
+
+/// Whether the bytes are Avro's `bytes` with the digits, and then its `int` with the scale.
+fn is_big_decimal(mut bytes: &[u8]) -> bool {
+    let number = |bytes: &mut &[u8]| u32::try_from(prost::encoding::decode_varint(bytes).ok()?).ok();
+    let size = number(&mut bytes).filter(|size| *size > 0 && size % 2 == 0);
+    let digits = size.and_then(|size| bytes.split_off(..size as usize / 2));
+    digits.is_some() && number(&mut bytes).is_some() && bytes.is_empty()
 }
 
 fn changed_unless(is_kept: bool) -> Distance {

@@ -79,6 +79,11 @@ impl Logical {
         }
     }
 
+    /// Whether consumers can turn the value into a time. Java fails outside the day, and Python outside the years 1 to 9999.
+    pub(super) fn admits(self, value: i64) -> bool {
+        self.show_integer(value).is_some_and(|text| !text.starts_with("0000-"))
+    }
+
     /// A time that is finer than the unit is refused.
     pub(super) fn parse_integer(self, text: &str) -> Option<i64> {
         let Self::Time(clock, unit) = self else { return None };

@@ -41,7 +41,7 @@ fn each_type_goes_both_ways_and_is_checked_without_allocation() {
         (&twins, "{'a.Gone':{'id':1}}", b"\x02\x02"),
         (&logical("int", "date"), "'1969-12-31'", b"\x01"),
         (&logical("int", "time-millis"), "'00:00:00.001'", b"\x02"),
-        (&logical("int", "time-millis"), "-1", b"\x01"),
+        (&logical("bytes", "big-decimal"), "'AgEE'", b"\x06\x02\x01\x04"),
         (
             &logical("long", "timestamp-micros"),
             "'1969-12-31T23:59:59.999999Z'",
@@ -145,6 +145,33 @@ fn wrong_json_is_refused_with_its_path() {
     ] {
         assert_refused(avro(of).encode(&json(given), None), words);
     }
+}
+
+#[test]
+fn a_value_that_consumers_cannot_convert_is_refused() {
+    for (kind, name, given) in [
+        ("string", "uuid", "'nope'"),
+        ("string", "uuid", "'0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a'"),
+        ("int", "time-millis", "-1"),
+        ("int", "time-millis", "86400000"),
+        ("long", "time-micros", "'23:59:60'"),
+        ("int", "date", "1767225600"),
+        ("int", "date", "'0000-12-31'"),
+        ("long", "timestamp-millis", "1767225600000000"),
+        ("long", "local-timestamp-micros", "1767225600000000000"),
+        ("bytes", "big-decimal", "'MTIuNQ=='"),
+    ] {
+        let schema = avro(&record("R", &[("f", &logical(kind, name))]));
+        assert_refused(schema.encode(&json(&format!("{{'f':{given}}}")), None), name);
+        schema.encode(&schema.example(None).unwrap(), None).unwrap();
+    }
+    let price = format!("{},'default':''", decimal(4, 2));
+    assert_refused(
+        avro(&record("R", &[("price", &price)])).encode("{}", None),
+        "its default",
+    );
+    // Such a value is still shown, if another producer has written it.
+    assert_eq!(decode(&*avro(&logical("int", "time-millis")), b"\x01").unwrap(), "-1");
 }
 
 #[test]
