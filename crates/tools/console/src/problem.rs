@@ -81,7 +81,7 @@ impl From<anyhow::Error> for Problem {
         }
         match RegistryError::status_of(&error) {
             Some(403) => return Self::denied("Describe on the subject's topic"),
-            Some(404) => return Self::Missing(text),
+            _ if RegistryError::is_missing(&error) => return Self::Missing(text),
             _ => {}
         }
         match error

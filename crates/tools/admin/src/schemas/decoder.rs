@@ -141,7 +141,7 @@ impl Cache {
         let now = Instant::now();
         let cause = match RegistryError::status_of(error) {
             _ if error.is::<NoRegistry>() => Cause::NoRegistry,
-            Some(404) => Cause::UnknownId,
+            _ if RegistryError::is_missing(error) => Cause::UnknownId,
             Some(400 | 403 | 422) => Cause::Unusable,
             _ if error.is::<InvalidSchema>() => Cause::Unusable,
             _ => Cause::Unanswered,

@@ -40,9 +40,11 @@ impl RegistryError {
         error.downcast_ref::<Self>().map(|it| it.status)
     }
 
-    /// The answer's `error_code`.
-    pub(super) fn code_of(error: &anyhow::Error) -> Option<i64> {
-        error.downcast_ref::<Self>().map(|it| it.error_code)
+    /// Whether a registry says that it lacks the subject, version, schema or configuration. A 404 without such a code
+    /// comes from a proxy or a wrong URL, and says nothing about schemas.
+    pub fn is_missing(error: &anyhow::Error) -> bool {
+        let answer = error.downcast_ref::<Self>();
+        answer.is_some_and(|it| matches!(it.error_code, 40401..=40409))
     }
 
     /// Whether a proxy or the registry lacks its backend or leader, is busy, or has timed out.

@@ -346,10 +346,10 @@ pub fn subject_and_version(text: &str) -> (&str, Option<i32>) {
     }
 }
 
-/// `None` if the registry lacks the subject, version or configuration. A plain 404 from a wrong URL stays an error.
+/// `None` if the registry lacks the subject, version or configuration.
 fn unless_missing<T>(answer: Result<T>) -> Result<Option<T>> {
     match answer {
-        Err(error) if matches!(RegistryError::code_of(&error), Some(40401..=40409)) => Ok(None),
+        Err(error) if RegistryError::is_missing(&error) => Ok(None),
         answer => answer.map(Some),
     }
 }

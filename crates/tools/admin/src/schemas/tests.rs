@@ -10,12 +10,13 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use super::route::would_expose;
-use super::{Decoder, Framed, Registry, subject_and_version};
+use super::{Decoder, Framed, Registry, RegistryError, subject_and_version};
 use crate::connection::Connection;
 
 const SCRAM: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.username=a\nsasl.password=b";
 
-/// Answers GET for these paths, and closes the connection for a null. Returns its URL and the requests so far.
+/// Answers GET for these paths, and closes the connection for a null. A number is the status of an error page.
+/// Returns its URL and the requests so far.
 async fn serve(answers: Value) -> (String, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -30,6 +31,7 @@ async fn serve(answers: Value) -> (String, Arc<Mutex<Vec<String>>>) {
             seen.lock().push(head.clone());
             let response = match answers.get(head.split(' ').nth(1).unwrap()) {
                 Some(Value::Null) => continue,
+                Some(Value::Number(status)) => format!("HTTP/1.1 {status} Error\r\n\r\n<html>A proxy</html>"),
                 Some(body) => format!("HTTP/1.1 200 OK\r\n\r\n{body}"),
                 None => "HTTP/1.1 404 Not Found\r\n\r\n{\"error_code\":40403,\"message\":\"not found\"}".to_owned(),
             };
@@ -165,4 +167,14 @@ fn a_subject_may_hold_an_at_sign() {
     assert_eq!(subject_and_version("a@b@2"), ("a@b", Some(2)));
     assert_eq!(subject_and_version("a@b"), ("a@b", None));
     assert_eq!(subject_and_version("a@2@latest"), ("a@2", None));
+}
+
+#[tokio::test]
+async fn only_a_registry_can_say_that_a_subject_is_missing() {
+    let (url, _) = serve(json!({"/subjects/hidden/versions": 404})).await;
+    let registry = Registry::of(&connection("", Some(&url)).unwrap());
+    for (subject, is_missing) in [("absent", true), ("hidden", false)] {
+        let error = registry.versions(subject).await.unwrap_err();
+        assert_eq!(RegistryError::is_missing(&error), is_missing, "{error:#}");
+    }
 }

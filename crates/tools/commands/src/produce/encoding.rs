@@ -38,9 +38,9 @@ pub(super) struct Encoding {
     keys: Option<Encoder>,
     #[arg(skip)]
     values: Option<Encoder>,
-    /// The topic's subject, if it exists and the values are written without it.
+    /// The warning for a plain value, if the topic has a schema or a named registry can't tell.
     #[arg(skip)]
-    unused_subject: Option<String>,
+    warning: Option<String>,
 }
 
 impl Encoding {
@@ -58,8 +58,16 @@ impl Encoding {
             self.values = Some(fetch(&registry, choice, &format!("{topic}-value"), self.message.as_deref()).await?);
         } else {
             let subject = format!("{topic}-value");
-            let exists = matches!(timeout(LOOKUP_WAIT, registry.versions(&subject)).await, Ok(Ok(_)));
-            self.unused_subject = exists.then_some(subject);
+            let unknown =
+                |why| format!("can't tell whether {subject} has a schema, so plain values are written: {why}");
+            self.warning = match timeout(LOOKUP_WAIT, registry.versions(&subject)).await {
+                Ok(Ok(_)) => Some(format!(
+                    "consumers that use the schema of {subject} can't read plain values; --schema encodes them"
+                )),
+                _ if registry.named_url().is_none() => None,
+                Ok(Err(error)) => (!RegistryError::is_missing(&error)).then(|| unknown(format!("{error:#}"))),
+                Err(_) => Some(unknown("the registry doesn't respond".to_owned())),
+            };
         }
         Ok(())
     }
@@ -67,15 +75,11 @@ impl Encoding {
     /// The record with its key and value encoded. A null stays null. `None` for an empty line among JSON values.
     pub(super) fn encoded(&self, mut record: Record) -> Result<Option<Record>> {
         static WARNING: Once = Once::new();
-        if let Some(subject) = &self.unused_subject
+        if let Some(warning) = &self.warning
             && record.value.as_ref().is_some_and(|value| split(value, None).is_none())
             && record.headers.iter().all(|(name, _)| name != VALUE_HEADER)
         {
-            WARNING.call_once(|| {
-                note(&format!(
-                    "warning: consumers that use the schema of {subject} can't read plain values; --schema encodes them"
-                ))
-            });
+            WARNING.call_once(|| note(&format!("warning: {warning}")));
         }
         if let Some((encoder, value)) = self.values.as_ref().zip(record.value.as_mut()) {
             if record.key.is_none() && value.trim_ascii().is_empty() {
@@ -96,7 +100,7 @@ async fn fetch(registry: &Registry, choice: &str, usual_subject: &str, message: 
     let (subject, version) = subject_and_version(choice);
     let subject = if subject.is_empty() { usual_subject } else { subject };
     let encoder = match Encoder::fetch(registry, subject, version).await {
-        Err(error) if RegistryError::status_of(&error) == Some(404) => {
+        Err(error) if RegistryError::is_missing(&error) => {
             bail!(
                 "{error:#}\n`klamm schema register {} FILE` adds a version",
                 shell::name(subject)

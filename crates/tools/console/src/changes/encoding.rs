@@ -64,7 +64,7 @@ impl Presence {
             Ok(match timeout(LOOKUP_WAIT, viewer.registry.versions(subject)).await {
                 Ok(Ok(all)) => Self::Present { versions: all.len() },
                 Ok(Err(error)) if error.is::<NoRegistry>() => Self::NoRegistry,
-                Ok(Err(error)) if RegistryError::status_of(&error) == Some(404) => Self::Absent,
+                Ok(Err(error)) if RegistryError::is_missing(&error) => Self::Absent,
                 Ok(Err(error)) => Self::Unknown(error.into()),
                 Err(_) => Self::Unknown(Problem::failed("The registry doesn't respond.")),
             })

@@ -63,7 +63,7 @@ async fn subjects_of(registry: &Registry, topic: &str) -> Answer<Option<Vec<Summ
                 deleted: false,
             }),
             Err(error) if error.is::<NoRegistry>() => return Ok(None),
-            Err(error) if RegistryError::status_of(&error) == Some(404) => {}
+            Err(error) if RegistryError::is_missing(&error) => {}
             Err(error) => return Err(error.into()),
         }
     }
