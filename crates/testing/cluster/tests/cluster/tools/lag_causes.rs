@@ -147,6 +147,26 @@ fn transaction(story: &Story<'_>) {
     );
 }
 
+fn pending(story: &Story<'_>) {
+    story.backlog(0, 10);
+    let member = story.member("classic");
+    commit(&member, (story.name, 0), 1);
+    let mut config = story.cluster.client();
+    config
+        .set("transactional.id", "billing")
+        .set("transaction.timeout.ms", "900000");
+    let producer: BaseProducer = config.create().unwrap();
+    producer.init_transactions(TIMEOUT).unwrap();
+    producer.begin_transaction().unwrap();
+    let mut offsets = TopicPartitionList::new();
+    offsets.add_partition_offset(story.name, 0, Offset::Offset(5)).unwrap();
+    let group = member.group_metadata().unwrap();
+    producer.send_offsets_to_transaction(&offsets, &group, TIMEOUT).unwrap();
+    story.cause("pendingOffsets", "1s", || ());
+    producer.abort_transaction(TIMEOUT).unwrap();
+    story.cause("stuckPartition", "1s", || ());
+}
+
 fn absent(story: &Story<'_>) {
     story.backlog(0, 10);
     commit(&story.member("classic"), (story.name, 0), 1);
@@ -213,9 +233,10 @@ fn slow(story: &Story<'_>) {
 #[test]
 fn each_cause_of_lag_is_named() {
     type Plot = fn(&Story<'_>);
-    let plots: [(&str, Plot); 9] = [
+    let plots: [(&str, Plot); 10] = [
         ("stuck", stuck),
         ("transaction", transaction),
+        ("pending", pending),
         ("absent", absent),
         ("classic", rebalances),
         ("consumer", rebalances),

@@ -31,6 +31,9 @@ pub(super) struct Evidence {
     pub(super) logs: BTreeMap<TopicPartition, Log>,
     /// The offsets whose next record is in an open transaction.
     pub(super) held: BTreeSet<(TopicPartition, i64)>,
+    /// The partitions in which a transaction has sent an offset and hasn't ended, by group. A group is missing if its
+    /// coordinator wasn't asked or hasn't answered.
+    pub(super) pending: BTreeMap<String, BTreeSet<TopicPartition>>,
     pub(super) blocked: Vec<BlockedPartition>,
     /// The broker that delays a reader, and the quota.
     pub(super) throttled: BTreeMap<Reader, (i32, String)>,

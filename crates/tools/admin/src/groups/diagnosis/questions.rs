@@ -5,9 +5,11 @@ use std::ops::Range;
 
 use client::{Isolation, offsets_in, offsets_request};
 use metadata::proto::{ActivityCall, ActivityReply};
+use types::ErrorCode;
 use wire::OwnCall as _;
 
 use crate::brokers::Brokers;
+use crate::groups::offsets::{OFFSET_FETCH_VERSION_MAX, committed_offsets_request};
 use crate::groups::{Backlog, TopicPartition, backlog};
 use crate::transactions::{BlockedPartition, open_transactions};
 
@@ -75,6 +77,36 @@ impl Questions<'_> {
             self.silent.insert(leader);
         }
         matches!(found, Ok(Backlog::Empty))
+    }
+
+    /// The partitions whose committed offset a transaction is about to replace, for each group that has an answer.
+    pub(super) async fn pending_offsets(
+        &mut self,
+        coordinator: i32,
+        groups: &[&str],
+    ) -> BTreeMap<String, BTreeSet<TopicPartition>> {
+        let mut found = BTreeMap::new();
+        if self.silent.contains(&coordinator) {
+            return found;
+        }
+        let request = committed_offsets_request(groups).with_require_stable(true);
+        let Ok(response) = self
+            .brokers
+            .call_up_to(coordinator, &request, OFFSET_FETCH_VERSION_MAX)
+            .await
+        else {
+            self.silent.insert(coordinator);
+            return found;
+        };
+        for group in response.groups.iter().filter(|group| group.error_code == 0) {
+            let pending = group.topics.iter().flat_map(|topic| {
+                let all = topic.partitions.iter();
+                all.filter(|it| it.error_code == ErrorCode::UnstableOffsetCommit.code())
+                    .map(|it| (topic.name.to_string(), it.partition_index))
+            });
+            found.insert(group.group_id.to_string(), pending.collect());
+        }
+        found
     }
 
     /// The partitions of the open transactions that the user may describe.

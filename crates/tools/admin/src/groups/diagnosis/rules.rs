@@ -57,7 +57,7 @@ impl<'a> Case<'a> {
         }
         case.transactions(evidence);
         let throttled = case.quotas(evidence);
-        case.stuck(is_unsettled, throttled);
+        case.stuck(evidence, is_unsettled, throttled);
         case.gaps(evidence);
         case
     }
@@ -217,7 +217,7 @@ impl<'a> Case<'a> {
     }
 
     /// A member with a backlog works through one fetch at a time, so its other partitions may stand for minutes.
-    fn stuck(&mut self, is_unsettled: bool, mut busy: BTreeSet<&'a str>) {
+    fn stuck(&mut self, evidence: &Evidence, is_unsettled: bool, mut busy: BTreeSet<&'a str>) {
         let (patience, limit) = (self.patience, Some(self.patience.stuck_ms()));
         let id = |row: &Row<'a>| -> &'a str { row.member.map_or("", |member| member.member.as_str()) };
         let working = self
@@ -225,9 +225,27 @@ impl<'a> Case<'a> {
             .iter()
             .filter(|row| row.was_behind(patience) && row.known.standing_ms < limit);
         busy.extend(working.map(id));
-        let mut stuck = self.take(|row| row.stuck_ms() >= limit && !is_unsettled && !busy.contains(id(row)));
-        stuck.sort_by_key(|row| Reverse(row.stuck_ms()));
+        let mut standing = self.take(|row| row.stuck_ms() >= limit && !is_unsettled && !busy.contains(id(row)));
+        standing.sort_by_key(|row| Reverse(row.stuck_ms()));
+        // A consumer fetches the offsets of all its partitions together, so a pending one holds up the others.
+        let pending = evidence.pending.get(&self.subject.group);
+        let is_pending = |row: &&Row<'a>| pending.is_some_and(|places| places.contains(row.place));
+        let waiting = BTreeSet::from_iter(standing.iter().chain(&self.rows).filter(is_pending).map(id));
+        let (held, stuck): (Vec<_>, Vec<_>) = standing.into_iter().partition(|row| waiting.contains(id(row)));
+        if let Some(first) = held.first() {
+            let (name, offset, more) = (first.name(), number(first.offset()), others(&held));
+            let problem = format!(
+                "{name} stands at offset {offset}, while an open transaction has sent new offsets for the group.{more}"
+            );
+            self.add(CauseKind::PendingOffsets, problem, &held);
+        }
         if let Some(first) = stuck.first() {
+            if pending.is_none() {
+                self.skip(
+                    "whether a transaction has pending offsets",
+                    "the coordinator hasn't answered",
+                );
+            }
             let member = match first.member.map(|member| reader_of(member, "")) {
                 Some((client, host, _)) => format!("Its member is {client} at {host}."),
                 None => format!(
@@ -327,6 +345,10 @@ impl<'a> Case<'a> {
         }
         self.found.causes.sort_by_key(|cause| cause.kind);
         self.found
+            .causes
+            .iter_mut()
+            .for_each(|cause| cause.name(&self.subject.group));
+        self.found
     }
 }
 
@@ -375,7 +397,7 @@ fn cause(kind: CauseKind, problem: String, rows: &[Row<'_>]) -> Cause {
     Cause {
         kind,
         problem,
-        next: kind.next(),
+        next: kind.next().to_owned(),
         partitions: places.collect(),
         catch_up_ms: None,
     }

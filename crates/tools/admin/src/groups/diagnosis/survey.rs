@@ -29,6 +29,7 @@ pub async fn diagnose(
         ..Evidence::default()
     };
     add_transactions(&mut questions, &subjects, patience, &mut evidence).await;
+    add_pending_offsets(&mut questions, &subjects, patience, &mut evidence).await;
     add_quotas(&mut questions, &readers(&subjects, patience), &mut evidence).await;
     let mut activities = activities(&mut questions, &subjects).await;
     let asked_ms = questions.brokers.connection().now_ms().unwrap_or_default();
@@ -102,6 +103,27 @@ async fn add_transactions(
     }
     if !evidence.held.is_empty() {
         evidence.blocked = questions.blocked_partitions().await;
+    }
+}
+
+/// Asks only for the groups that may be stuck.
+async fn add_pending_offsets(
+    questions: &mut Questions<'_>,
+    subjects: &[Subject],
+    patience: Patience,
+    evidence: &mut Evidence,
+) {
+    let is_old = |it: &SubjectPartition| it.lag > 0 && it.age_ms >= Some(patience.stuck_ms());
+    let mut asked: BTreeMap<i32, Vec<&str>> = BTreeMap::new();
+    for subject in subjects.iter().filter(|it| it.partitions.values().any(is_old)) {
+        asked.entry(subject.coordinator).or_default().push(&subject.group);
+    }
+    for (coordinator, groups) in asked {
+        for groups in groups.chunks(ENTRIES_MAX) {
+            evidence
+                .pending
+                .extend(questions.pending_offsets(coordinator, groups).await);
+        }
     }
 }
 

@@ -18,6 +18,8 @@ struct Story {
     log: Option<Log>,
     /// The records that each partition got in the last minute.
     written: i64,
+    /// The partitions with a transaction's offset, if the coordinator has answered.
+    pending: Option<Vec<i32>>,
 }
 
 impl Story {
@@ -59,12 +61,15 @@ impl Story {
                 end: 6_000,
             }),
             written: 0,
+            pending: Some(Vec::new()),
         }
     }
 
     fn diagnosis(&self) -> Diagnosis {
         let places = || self.subject.partitions.keys().cloned();
+        let pending = |indexes: &Vec<i32>| places().filter(|place| indexes.contains(&place.1)).collect();
         let evidence = Evidence {
+            pending: self.pending.iter().map(|it| (String::new(), pending(it))).collect(),
             logs: places().filter_map(|place| Some((place, self.log?))).collect(),
             ..Evidence::default()
         };
@@ -108,6 +113,20 @@ fn one_stuck_partition_is_not_a_slow_group() {
 }
 
 #[test]
+fn a_consumer_that_waits_for_pending_offsets_does_not_fail_at_a_record() {
+    let mut story = Story::new(&[(70, 70), (70, 70)]);
+    story.pending = Some(vec![1]);
+    story.gives(&[CauseKind::PendingOffsets], "");
+    assert_eq!(story.diagnosis().causes[0].partitions.len(), 2);
+    story.pending = None;
+    story.gives(&[StuckPartition], "whether a transaction has pending offsets");
+    // A transactional consumer that works has pending offsets most of the time.
+    story = Story::new(&[(600, 2)]);
+    story.pending = Some(vec![0]);
+    story.gives(&[CatchingUp], "");
+}
+
+#[test]
 fn rare_commits_and_a_new_record_in_a_quiet_partition_are_no_cause() {
     Story::new(&[(29, 29), (20, 9_000)]).gives(&[], "");
 }
@@ -147,6 +166,9 @@ fn a_consumer_that_commits_without_joining_is_not_absent() {
     story.gives(&[CatchingUp], "");
     story.activity.pace = None;
     story.gives(&[NoMembers], "");
+    "a GROUP".clone_into(&mut story.subject.group);
+    let next = story.diagnosis().causes.remove(0).next;
+    assert!(next.contains("`klamm group delete 'a GROUP'`"), "{next}");
     story.log.as_mut().unwrap().start = 5_000;
     story.gives(&[NoMembers, RecordsDeleted], "");
     assert_eq!(story.diagnosis().needs_care().unwrap().kind, RecordsDeleted);

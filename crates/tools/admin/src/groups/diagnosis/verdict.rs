@@ -1,6 +1,7 @@
 //! The result of a diagnosis, as the command and the console show it.
 
 use serde::Serialize;
+use types::shell;
 
 /// Why a group is behind. It is empty for a group that keeps up.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -24,7 +25,7 @@ pub struct Cause {
     pub problem: String,
     /// What to do. Commands and settings stand between backticks.
     #[serde(serialize_with = "crate::advice::serialize")]
-    pub next: &'static str,
+    pub next: String,
     /// The group's offsets in the partitions concerned. `problem` names the first.
     pub partitions: Vec<RecordPlace>,
     /// For [`CauseKind::CatchingUp`]: the time until the lag is gone.
@@ -51,6 +52,8 @@ pub enum CauseKind {
     StuckPartition,
     /// The group has read up to the last stable offset.
     OpenTransaction,
+    /// An offset doesn't move, and an open transaction has sent offsets for the same consumer.
+    PendingOffsets,
     /// A committed offset is above the high watermark.
     OffsetBeyondLog,
     /// The group rebalances again and again.
@@ -77,6 +80,7 @@ impl CauseKind {
         match self {
             Self::StuckPartition => "stuck",
             Self::OpenTransaction => "open transaction",
+            Self::PendingOffsets => "pending offsets",
             Self::OffsetBeyondLog => "beyond the log",
             Self::Rebalances => "rebalances often",
             Self::NoMembers => "no members",
@@ -99,15 +103,19 @@ impl CauseKind {
                 "A `read_committed` consumer waits until the transaction ends. See `klamm transaction list` and \
                  `klamm transaction find-hanging`."
             }
+            Self::PendingOffsets => {
+                "A consumer that starts waits until that transaction ends, so don't skip the record. \
+                 `klamm transaction list` shows the transactions, and `klamm transaction abort` ends one."
+            }
             Self::OffsetBeyondLog => {
                 "A consumer that starts there follows `auto.offset.reset`, and may skip records. Stop the members, and \
-                 choose an offset with `klamm group reset-offsets`."
+                 choose an offset with `klamm group reset-offsets GROUP`."
             }
             Self::Rebalances => {
                 "Look for members that restart, or that exceed `max.poll.interval.ms` or `session.timeout.ms`."
             }
             Self::NoMembers => {
-                "Start its consumers, or remove an unused group with `klamm group delete`. A consumer that assigns its \
+                "Start its consumers, or remove an unused group with `klamm group delete GROUP`. A consumer that assigns its \
                  own partitions is no member, and may be stuck."
             }
             Self::Quota => "`klamm quota list` shows the limit, and `klamm quota set` raises it.",
@@ -118,8 +126,23 @@ impl CauseKind {
                 "Make the consumers faster, or add more, up to one for each partition."
             }
             Self::CatchingUp => "The forecast holds while both rates stay as they are.",
-            Self::TopicNotRead => "If that is intended, `klamm group delete-offsets` removes these offsets.",
+            Self::TopicNotRead => {
+                "If that is intended, `klamm group delete-offsets GROUP --topic TOPIC` removes these offsets."
+            }
         }
+    }
+}
+
+impl Cause {
+    /// Puts the names of the group and of the first topic into the commands of [`Self::next`].
+    pub(super) fn name(&mut self, group: &str) {
+        let topic = self.partitions.first().map_or("", |place| &place.topic);
+        let parts = Vec::from_iter(
+            self.next
+                .split("GROUP")
+                .map(|part| part.replace("TOPIC", &shell::name(topic))),
+        );
+        self.next = parts.join(&shell::name(group));
     }
 }
 

@@ -24,7 +24,9 @@ fn note(visit: &Visit, group: &str, cause: &Cause) -> Markup {
         (CauseKind::StuckPartition, Some(at)) => html! {
             a href=(record(&at.topic, at.partition, at.offset)) { "Show the record" }
         },
-        (CauseKind::OpenTransaction, _) => html! { a href=(Url::parse("/transactions")) { "Show the transactions" } },
+        (CauseKind::OpenTransaction | CauseKind::PendingOffsets, _) => {
+            html! { a href=(Url::parse("/transactions")) { "Show the transactions" } }
+        }
         (CauseKind::TopicNotRead, Some(at)) => {
             let parameters = [("group", group), ("topic", at.topic.as_str())];
             ui::action(
@@ -42,6 +44,6 @@ fn note(visit: &Visit, group: &str, cause: &Cause) -> Markup {
     } else {
         Tone::Warning
     };
-    let text = html! { div.cause { strong { (cause.problem) } div { (format::prose(cause.next)) } (link) } };
+    let text = html! { div.cause { strong { (cause.problem) } div { (format::prose(&cause.next)) } (link) } };
     ui::note(tone, text)
 }
