@@ -31,6 +31,19 @@ export default [
     },
   },
   {
+    name: "without a majority, the overview counts both dead nodes and says that writes fail",
+    async run(stage) {
+      const nodes = stage.own(await Nodes.start());
+      const page = await stage.open(stage.own(await startConsole(nodes)).link);
+      await nodes.run("topic create orders --partitions 6");
+      await nodes.kill(2);
+      await see(page.locator("main"), "Broker 2 is down.");
+      await nodes.kill(3);
+      await see(page.locator("main"), "2 of 3 brokers can't be reached", "acks=all fail in 6 of 6", "1 of 3");
+      await inspectPage(stage, page);
+    },
+  },
+  {
     name: "the events tell what happened before the console ran",
     async run(stage) {
       const nodes = stage.own(await Nodes.start());

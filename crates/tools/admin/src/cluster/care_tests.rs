@@ -257,7 +257,7 @@ fn the_quorum_is_not_called_leaderless_while_a_broker_could_not_be_asked() {
     cluster.quorum = QuorumState::Leaderless;
     cluster.nodes[1].unreachable = Some("no answer".to_owned());
     let care = needs_care(&cluster).remove(0);
-    assert!(care.problem.ends_with("broker 2 couldn't be asked"), "{care:?}");
+    assert!(care.problem.contains("broker 2 couldn't be asked: writes"), "{care:?}");
     assert!(care.next.starts_with("check node 2"), "{care:?}");
 }
 

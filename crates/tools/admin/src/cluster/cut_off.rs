@@ -9,9 +9,7 @@ const RECOVER: &str = "start the controllers that are down, or repair the networ
 
 /// No broker that answers reaches an active controller. The others may, if this command is cut off from them too.
 pub(super) fn leaderless(nodes: &[NodeDescription]) -> Care {
-    let unasked = nodes
-        .iter()
-        .filter(|node| !node.cut_off && (node.unreachable.is_some() || node.fenced == Some(true)));
+    let unasked = nodes.iter().filter(|node| !node.cut_off && node.is_absent());
     let unasked: Vec<i32> = unasked.map(|node| node.id).collect();
     let (problem, next) = if unasked.is_empty() {
         (
@@ -22,7 +20,10 @@ pub(super) fn leaderless(nodes: &[NodeDescription]) -> Care {
     } else {
         let ids = join_ids(&unasked);
         (
-            format!("the brokers that answer reach no active controller, and broker {ids} couldn't be asked"),
+            format!(
+                "the brokers that answer reach no active controller, and broker {ids} couldn't be asked: writes with \
+                 acks=all fail where a leader or an in-sync replica is down"
+            ),
             format!(
                 "check node {ids} from its own host, because the quorum may work behind a cut in the network; otherwise {RECOVER}"
             ),

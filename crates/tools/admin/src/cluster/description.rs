@@ -349,6 +349,11 @@ pub fn inspection_request() -> DescribeLogDirsRequest {
 }
 
 impl NodeDescription {
+    /// Whether this broker is fenced or doesn't answer. Without an active controller, a dead broker is never fenced.
+    pub fn is_absent(&self) -> bool {
+        self.fenced == Some(true) || self.unreachable.is_some()
+    }
+
     /// Adds the broker's answer to [`inspection_request`], and returns the log directories with their replicas. An
     /// unreachable broker has none.
     pub fn inspect(&mut self, answer: Result<DescribeLogDirsResponse, ClientError>) -> Result<Vec<LogDir>> {

@@ -7,6 +7,7 @@ use admin::quorum::{QuorumDescription, QuorumReplica, QuorumRole};
 use admin::topics::{PartitionDescription, TopicDescription};
 
 use super::control::Control;
+use super::disks::{BrokerDisks, Disks};
 use super::offsets::{Bounds, Offsets, TopicOffsets};
 use super::snapshot::Snapshot;
 use super::topology::{Broker, Topology};
@@ -80,6 +81,22 @@ impl Snapshot {
     /// The snapshot after another Metadata response.
     pub(crate) fn then(&self, brokers: &[i32], topics: Vec<TopicDescription>) -> Self {
         self.followed_by(topology(brokers, topics), self.at_ms + 250, true)
+    }
+
+    /// The quorum has no leader, and this broker doesn't answer.
+    pub(crate) fn without_majority(mut self, unreachable: i32) -> Self {
+        let problem = crate::problem::Problem::failed("No controller.");
+        self.control = Some(Arc::new(Control {
+            brokers: Vec::new(),
+            quorum: Err(problem.clone()),
+            is_leaderless: true,
+            moves: Err(problem),
+        }));
+        let (mut disks, mut broker) = (Disks::default(), BrokerDisks::default());
+        broker.node.unreachable = Some("refused".to_owned());
+        disks.brokers.insert(unreachable, Arc::new(broker));
+        (self.disks, self.description) = (Some(Arc::new(disks)), Arc::default());
+        self
     }
 
     /// Adds a healthy quorum, which the first voter leads, and one min ISR for all topics.

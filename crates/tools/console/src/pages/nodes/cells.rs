@@ -77,16 +77,19 @@ pub(super) fn release(snapshot: &Snapshot, id: i32) -> Option<&str> {
 
 /// How many of the brokers run.
 pub(in crate::pages) fn brokers_figure(snapshot: &Snapshot) -> Stat {
-    let all = snapshot
-        .description()
-        .nodes
-        .iter()
-        .filter(|node| node.fenced.is_some())
-        .count();
-    match snapshot.brokers().len() {
-        up if up == all => Stat::new("Brokers", up).remark("all up"),
-        up => Stat::new("Brokers", format!("{up} of {all}")).remark(html! { span.bad { (all - up) " down" } }),
+    let nodes = snapshot.description().nodes.iter();
+    let brokers = Vec::from_iter(nodes.filter(|node| node.fenced.is_some()));
+    let down = brokers.iter().filter(|node| node.fenced == Some(true)).count();
+    let absent = brokers.iter().filter(|node| node.is_absent()).count();
+    if absent == 0 {
+        return Stat::new("Brokers", brokers.len()).remark("all up");
     }
+    let faults = [(down, "down"), (absent - down, "unreachable")].into_iter();
+    let faults = faults
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, word)| format!("{count} {word}"));
+    Stat::new("Brokers", format!("{} of {}", brokers.len() - absent, brokers.len()))
+        .remark(html! { span.bad { (Vec::from_iter(faults).join(", ")) } })
 }
 
 /// A figure that the cluster doesn't give, with the reason.

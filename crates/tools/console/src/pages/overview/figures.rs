@@ -1,6 +1,6 @@
 //! The cluster's figures: rate, size, worst lag, brokers, partitions and the bucket.
 
-use admin::cluster::BucketHealth;
+use admin::cluster::{BucketHealth, QuorumState};
 use maud::{Markup, html};
 
 use crate::pages::groups::lag_time;
@@ -91,9 +91,12 @@ fn lag(snapshot: &Snapshot) -> Stat {
 
 fn partitions(snapshot: &Snapshot) -> Stat {
     let health = &snapshot.description().partitions;
+    let is_stale = matches!(snapshot.description().quorum, QuorumState::Leaderless);
     let remark = html! {
         @match (health.offline.len(), health.under_replicated.len(), health.moving.len()) {
             (0, 0, 0) if health.partitions == 0 => "none yet",
+            _ if is_stale => span.bad { "state unknown" },
+            (0, ..) if !health.under_min_isr.is_empty() => span.bad { (format::exact(health.under_min_isr.len())) " under min ISR" },
             (0, 0, 0) => "all in sync",
             (0, 0, moving) => a href="/nodes" { (format::exact(moving)) " moving" },
             (0, lagging, _) => span.warning { (format::exact(lagging)) " under-replicated" },

@@ -34,6 +34,9 @@ fn sentence(snapshot: &Snapshot) -> (Tone, String, String) {
     let Some(tone) = cluster.needs_care.iter().map(|care| tone(care.kind)).max() else {
         return without_problems(snapshot);
     };
+    if let Some((verdict, detail)) = without_controller(snapshot) {
+        return (tone, verdict, detail);
+    }
     let (verdict, detail) = worst(cluster);
     (tone, verdict, detail.to_owned())
 }
@@ -92,6 +95,37 @@ fn without_problems(snapshot: &Snapshot) -> (Tone, String, String) {
         },
     };
     (tone, verdict, format!("{brokers} up."))
+}
+
+/// Without a controller, Metadata still names dead brokers as leaders and in-sync replicas. So it shows no failing writes.
+fn without_controller(snapshot: &Snapshot) -> Option<(String, String)> {
+    let cluster = snapshot.description();
+    let absent = cluster.nodes.iter().filter(|node| node.is_absent() && !node.cut_off);
+    let absent = Vec::from_iter(absent.map(|node| node.id));
+    if !matches!(cluster.quorum, QuorumState::Leaderless) || absent.is_empty() {
+        return None;
+    }
+    let is_absent = |id: &i32| absent.contains(id);
+    let min_isrs = snapshot.min_isrs().and_then(Result::ok);
+    let mut failing = 0;
+    for topic in snapshot.topics() {
+        let min_isr = min_isrs.and_then(|all| all.get(&topic.topic)).copied().unwrap_or(1);
+        let fails = topic.partitions.iter().map(|it| {
+            it.leader.is_none() || it.isr.len() < min_isr.min(it.replicas.len()) || it.isr.iter().any(is_absent)
+        });
+        failing += fails.filter(|fails| *fails).count();
+    }
+    let verdict = format!(
+        "No controller is active, and {} of {} can't be reached.",
+        absent.len(),
+        plural(cluster.nodes.len(), "broker")
+    );
+    let all = plural(cluster.partitions.partitions, "partition");
+    let detail = match failing {
+        0 => "Leaders can't move, and no topic can be created.".to_owned(),
+        _ => format!("Writes with acks=all fail in {} of {all}.", format::exact(failing)),
+    };
+    Some((verdict, detail))
 }
 
 /// The problem that matters most, and what it means for clients.
@@ -324,6 +358,21 @@ mod tests {
     }
 
     #[test]
+    fn a_lost_majority_is_counted_although_nobody_has_fenced_it() {
+        let topics = vec![topic("t", &[(1, &[1, 2, 3], &[1, 3]), (1, &[1], &[1])])];
+        let snapshot = snapshot(&[1, 3], topics).with_health(&[1], 2).without_majority(3);
+        let (tone, verdict, detail) = sentence(&snapshot);
+        assert_eq!(
+            format!("{tone:?}: {verdict} {detail}"),
+            "Bad: No controller is active, and 2 of 3 brokers can't be reached. Writes with acks=all fail in 1 of 2 partitions."
+        );
+        let figures = super::super::figures::figures(&snapshot).0;
+        for text in ["1 of 3", "1 down, 1 unreachable", "state unknown"] {
+            assert!(figures.contains(text), "{text}: {figures}");
+        }
+    }
+
+    #[test]
     fn a_broker_that_is_down_comes_first_and_has_its_effects_below_it() {
         let topics = vec![topic("t", &[(-1, &[2], &[]), (1, &[1, 2], &[1])])];
         let page = problems(&snapshot(&[1], topics)).0;
@@ -353,7 +402,7 @@ mod tests {
         std::sync::Arc::make_mut(&mut group.diagnosis).causes.push(Cause {
             kind: CauseKind::OpenTransaction,
             problem: String::new(),
-            next: "",
+            next: String::new(),
             partitions: Vec::new(),
             catch_up_ms: None,
         });
