@@ -11,7 +11,7 @@ use crate::recover::RecoverArgs;
 #[derive(Debug, Subcommand)]
 pub(crate) enum QuorumCommand {
     #[command(flatten)]
-    Asking(commands::QuorumCommand),
+    Asking(Box<commands::QuorumCommand>),
     /// Make a stopped node the only voter, after the majority of voters was lost forever. Metadata that only the lost
     /// voters had is lost.
     Recover(RecoverArgs),

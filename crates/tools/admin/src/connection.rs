@@ -31,6 +31,8 @@ pub const BOOTSTRAP_VARIABLE: &str = "KLAMM_BOOTSTRAP";
 
 /// The `client.id` of the tools.
 pub const CLIENT_ID: &str = "klamm-cli";
+/// The `client.id` of the console.
+pub const CONSOLE_CLIENT_ID: &str = "klamm-console";
 
 /// The timeout field of a request is this much shorter than the client's own timeout. So the broker's timeout error
 /// arrives before the client gives up.
@@ -63,6 +65,7 @@ pub struct Connection {
     /// Whether the command stays with a bootstrap server that is cut off from the active controller.
     pub(crate) is_pinned: bool,
     pub(crate) is_to_controllers: bool,
+    pub(crate) client_id: &'static str,
 }
 
 impl HasTarget for Connection {
@@ -95,6 +98,7 @@ impl Connection {
             profile: None,
             is_pinned: false,
             is_to_controllers: false,
+            client_id: CLIENT_ID,
         }
     }
 
@@ -105,6 +109,7 @@ impl Connection {
             ambient: self.ambient.clone(),
             command_config: self.command_config.clone(),
             on_refusal: self.on_refusal,
+            client_id: self.client_id,
             ..Self::to(bootstrap, timeout)
         }
     }
@@ -228,6 +233,11 @@ impl Connection {
         i32::try_from(self.timeout - margin).unwrap_or(i32::MAX)
     }
 
+    /// Sends this `client.id` instead of [`CLIENT_ID`].
+    pub fn with_client_id(self, client_id: &'static str) -> Self {
+        Self { client_id, ..self }
+    }
+
     /// Opens all connections with `dialer` instead of TCP.
     pub fn with_dialer(self, dialer: Arc<dyn Dialer>) -> Self {
         Self { dialer, ..self }
@@ -240,7 +250,7 @@ impl Connection {
 
     /// A router without connections, which knows only the bootstrap servers.
     pub fn router(&self) -> Router {
-        self.router_as(CLIENT_ID)
+        self.router_as(self.client_id)
     }
 
     pub(crate) fn router_as(&self, client_id: &str) -> Router {

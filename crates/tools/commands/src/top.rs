@@ -9,7 +9,7 @@ use admin::command_line::CommandLine;
 use admin::explain::explain;
 use admin::mirrors::bytes_text;
 use admin::printable::printable;
-use admin::usage::{By, NO_USAGE, Order, UsageReport};
+use admin::usage::{By, LOAD_RULE, NO_USAGE, Order, UsageReport};
 use admin::words::join_ids;
 use anyhow::{Context as _, Result};
 use clap::Args;
@@ -88,7 +88,7 @@ impl TopArgs {
         let mut report = UsageReport::ask(brokers, self.by, self.node).await?.context(NO_USAGE)?;
         report
             .rows
-            .sort_by(|a, b| self.sort.of(&b.per_second).total_cmp(&self.sort.of(&a.per_second)));
+            .sort_by(|a, b| b.rank(self.sort).total_cmp(&a.rank(self.sort)));
         let limit = self
             .limit
             .unwrap_or(if self.output.is_json() { usize::MAX } else { TABLE_ROWS });
@@ -121,6 +121,9 @@ impl TopArgs {
         let header = [names, &["in", "out", "requests", "connects", "throttle"]].concat();
         let noun = if report.brokers.len() == 1 { "broker" } else { "brokers" };
         let mut lines = vec![format!("Per second, on {noun} {}", join_ids(&report.brokers))];
+        if self.sort == Order::Load {
+            lines.push(format!("Sorted by load: {LOAD_RULE}"));
+        }
         for part in report.check.unchecked() {
             lines.push(printable(&part.to_string().replace('\n', "; ")).into_owned());
         }

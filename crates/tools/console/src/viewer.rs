@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::connection::{Cluster, Connection};
+use admin::connection::{CONSOLE_CLIENT_ID, Cluster, Connection};
 use admin::schemas::{Decoder, Registry};
 
 pub(crate) use crate::pool::Lease;
@@ -40,6 +40,7 @@ pub(crate) struct Viewer {
 impl Viewer {
     /// Creates a viewer. It sends no request until a page asks for something.
     pub(crate) fn new(connection: Connection, user: Option<String>, share: Arc<Share>) -> Arc<Self> {
+        let connection = connection.with_client_id(CONSOLE_CLIENT_ID);
         Arc::new(Self {
             sampler: Sampler::new(connection.clone(), &share.memory),
             pool: Pool::new(connection.clone()),

@@ -7,5 +7,5 @@ mod scarcity;
 
 pub use quota_advice::QuotaAdvice;
 pub use report::{NO_USAGE, UsageReport};
-pub use row::{By, Names, Order, Row};
+pub use row::{By, LOAD_RULE, Names, Order, Row};
 pub use scarcity::Scarcity;

@@ -9,7 +9,7 @@ use types::Check;
 use wire::OwnCall as _;
 use wire::messages::DescribeClusterResponse;
 
-use super::row::{By, Names, Row, rounded};
+use super::row::{By, Names, Order, Row, rounded};
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 
@@ -82,7 +82,7 @@ impl UsageReport {
             .collect();
         report
             .rows
-            .sort_by(|a, b| b.per_second.load().total_cmp(&a.per_second.load()));
+            .sort_by(|a, b| b.rank(Order::Load).total_cmp(&a.rank(Order::Load)));
         Ok(Some(report))
     }
 }

@@ -3,7 +3,11 @@
 use metadata::proto::{Usage, UsageRow, UsageView};
 use serde::{Serialize, Serializer};
 
+use crate::connection::CONSOLE_CLIENT_ID;
 use crate::printable::printable;
+
+/// What [`Order::Load`] adds up, for people.
+pub const LOAD_RULE: &str = "the bytes in and out, plus 4 KiB for each request that isn't the console's own";
 
 /// What a row stands for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -114,6 +118,22 @@ pub struct Row {
     /// How much.
     #[serde(serialize_with = "rounded")]
     pub per_second: Usage,
+}
+
+impl Row {
+    /// Whether this is the console's own traffic.
+    pub fn is_console(&self) -> bool {
+        self.names.client_id.as_deref() == Some(CONSOLE_CLIENT_ID)
+    }
+
+    /// The figure by which the row is sorted. The console's requests add no rank, or its polling would be first on every
+    /// quiet cluster. Its searches count by their bytes.
+    pub fn rank(&self, order: Order) -> f64 {
+        match order {
+            Order::Load if self.is_console() => self.per_second.bytes(),
+            _ => order.of(&self.per_second),
+        }
+    }
 }
 
 impl From<UsageRow> for Row {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::usage::{By, NO_USAGE, Order, Row, UsageReport};
+use admin::usage::{By, LOAD_RULE, NO_USAGE, Order, Row, UsageReport};
 use maud::{Markup, html};
 use terminal::choices::Choice as _;
 
@@ -70,7 +70,7 @@ fn content(visit: &Visit, by: By, report: &UsageReport) -> Markup {
             .filter(|row| table.matches(&row.names.cells().join(" "))),
     );
     // The bits of floats that aren't negative are in the order of their values.
-    table.sort(&mut rows, |row| order.of(&row.per_second).to_bits());
+    table.sort(&mut rows, |row| row.rank(order).to_bits());
     let advice = table
         .visible(&rows)
         .first()
@@ -83,8 +83,9 @@ fn content(visit: &Visit, by: By, report: &UsageReport) -> Markup {
     let heading = by.headings().join(" · ");
     let columns = [
         Column::main(&heading),
-        Column::number("In").by("in"),
-        Column::number("Out").by("out"),
+        Column::number("Load").by("load"),
+        Column::number("In").by("in").wide(),
+        Column::number("Out").by("out").wide(),
         Column::number("Requests").by("requests").wide(),
         Column::number("Connects").by("connects").wide(),
         Column::number("Throttle").by("throttle").wide(),
@@ -99,6 +100,7 @@ fn content(visit: &Visit, by: By, report: &UsageReport) -> Markup {
             (ui::note(Tone::Warning, format::prose(&format!("The usage data lacks {}: {}", part.what, part.why))))
         }
         (Card::new("Usage per second").aside(format::plural(report.brokers.len(), "broker")).with(shown))
+        p.muted { "Load is " (LOAD_RULE) "." }
         @if let Some(advice) = advice {
             @let line = CommandLine::new(&visit.viewer, ["quota", "set"]).name(&advice.quota);
             @let line = advice.options.iter().fold(line, |line, (option, name)| line.option(option, name));
@@ -107,7 +109,7 @@ fn content(visit: &Visit, by: By, report: &UsageReport) -> Markup {
     }
 }
 
-fn cells(row: &Row) -> [Markup; 6] {
+fn cells(row: &Row) -> [Markup; 7] {
     let (names, usage) = (row.names.cells(), &row.per_second);
     let throttle = format!("{:.0} ms", usage.throttle_ms);
     [
@@ -116,6 +118,7 @@ fn cells(row: &Row) -> [Markup; 6] {
                 span title=(names.join(" · ")) { (first) span.muted { @for name in rest { " · " (name) } } }
             } @else { span.muted { "All others" } }
         },
+        format::bytes(row.rank(Order::Load) as u64),
         format::bytes(usage.bytes_in as u64),
         format::bytes(usage.bytes_out as u64),
         html! { (format::short(usage.requests)) },
@@ -145,5 +148,20 @@ mod tests {
         );
         assert!(page.contains("The usage data lacks broker 2: no answer") && !page.contains("<b>"));
         assert!(TABS.iter().all(|(tab, _)| By::named(tab).is_some()));
+    }
+
+    #[tokio::test]
+    async fn the_load_is_shown_and_the_polling_of_the_console_adds_none() {
+        let visit = Visit::of("/clients");
+        let mut report = UsageReport::default();
+        for (client_id, requests) in [(admin::connection::CONSOLE_CLIENT_ID, 50.0), ("billing", 2.0)] {
+            let mut row = Row::default();
+            row.names.client_id = Some(client_id.to_owned());
+            row.per_second.requests = requests;
+            report.rows.push(row);
+        }
+        let page = content(&visit, By::ClientId, &report).into_string();
+        assert!(page.find("billing").unwrap() < page.find("klamm-console").unwrap());
+        assert!(page.contains(&format::bytes(8_192_u64).0) && page.contains("4 KiB for each request"));
     }
 }
