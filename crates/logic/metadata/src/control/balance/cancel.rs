@@ -61,7 +61,7 @@ pub(super) fn cancel(
             .chain(&partition.last_known_elr);
         in_sync.count() >= min_isr.effective(replicas.len()) || electable.all(|replica| replicas.contains(replica))
     };
-    // A move that keeps a dead replica never ends. If the min ISR needs its new replica, that one replaces the dead one.
+    // If the min ISR needs a new replica that has arrived, that one replaces a dead one.
     let lagging = difference(&partition.removing, &partition.isr);
     let lagging_or_dead = lagging.iter().copied().chain(image.dead_brokers()).collect();
     let choices: [Vec<BrokerId>; 2] = [lagging, lagging_or_dead];

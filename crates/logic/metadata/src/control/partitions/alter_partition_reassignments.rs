@@ -1,6 +1,6 @@
 //! Moves partitions to other replicas, or cancels such a reassignment (KIP-455).
 //!
-//! New replicas are added first. The partition change that adds the last target replica to the ISR also removes the old
+//! New replicas are added first. The partition change that adds the last new replica to the ISR also removes the old
 //! replicas. A cancellation removes the new replicas at once, so it works even if they are on dead brokers.
 
 use std::collections::BTreeSet;

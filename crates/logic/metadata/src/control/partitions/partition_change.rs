@@ -290,14 +290,19 @@ impl<'a> PartitionChangeBuilder<'a> {
         changes_something.then(|| change.into())
     }
 
-    /// Completes a reassignment (KIP-455). When all target replicas are in sync, the old replicas are removed.
+    /// Completes a reassignment (KIP-455). When all new replicas are in sync, the old replicas are removed.
+    ///
+    /// A replica that stays may be down (KAFKA-19975): each removed replica has a new one in its place, so the ISR is no
+    /// smaller than without the reassignment. A lower replication factor lacks that, and waits for all target replicas.
     fn complete_reassignment(&mut self) {
         if self.adding.is_empty() && self.removing.is_empty() {
             return;
         }
         let replicas = difference(&self.replicas, &self.removing);
         let isr = difference(&self.isr, &self.removing);
-        let in_sync = replicas.iter().all(|replica| isr.contains(replica));
+        let shrinks = self.adding.len() < self.removing.len();
+        let awaited = if shrinks { &replicas } else { &self.adding };
+        let in_sync = awaited.iter().all(|replica| isr.contains(replica));
         if replicas.is_empty() || !in_sync {
             return;
         }

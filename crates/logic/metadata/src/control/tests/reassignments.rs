@@ -142,3 +142,28 @@ fn a_reassignment_waits_until_all_new_replicas_are_in_sync() {
     assert!(cluster.partition(id).is_reassigning());
     assert_eq!(cluster.state(id).1, vec![1, 2, 3]);
 }
+
+#[test]
+fn a_reassignment_does_not_wait_for_a_dead_replica_that_stays() {
+    for (target, isr) in [(&[1, 4, 3][..], &[1, 4][..]), (&[1, 2, 3, 4], &[1, 2, 4])] {
+        let mut cluster = Cluster::with_brokers(4, 2);
+        let id = cluster.topic("t", &[1, 2, 3]);
+        cluster.fence(3);
+        assert_eq!(cluster.reassign("t", Some(target)), ErrorCode::None);
+        assert!(cluster.partition(id).is_reassigning());
+        cluster.propose(id, &[1, 2, 4]);
+        assert!(!cluster.partition(id).is_reassigning());
+        assert_eq!(numbers(&cluster.partition(id).replicas), target);
+        assert_eq!(cluster.state(id), (1, isr.to_vec(), vec![], vec![]));
+    }
+}
+
+#[test]
+fn a_lower_replication_factor_does_not_trade_two_in_sync_replicas_for_one() {
+    let mut cluster = Cluster::with_brokers(4, 1);
+    let id = cluster.topic("t", &[1, 2, 3]);
+    cluster.fence(3);
+    assert_eq!(cluster.reassign("t", Some(&[4, 3])), ErrorCode::None);
+    cluster.propose(id, &[1, 2, 4]);
+    assert!(cluster.partition(id).is_reassigning());
+}
