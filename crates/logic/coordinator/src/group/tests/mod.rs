@@ -4,6 +4,7 @@ mod activity;
 mod added_partitions;
 mod cluster;
 mod consumer_groups;
+mod downgrades;
 mod full_groups;
 mod group_life;
 mod large_groups;

@@ -130,9 +130,7 @@ impl GroupShard {
             .advance(&mut draft, now, member_id, bump, Some(&owned), cluster)
             .map_err(|(error, _): Refusal| refuse(error))?;
         let generation_id = step.current.epoch;
-        if replaced.is_some() {
-            self.downgrade_if_classic(&mut draft, now, cluster);
-        }
+        self.downgrade_if_classic(&mut draft, now, cluster);
         let response = JoinGroupResponse {
             error: ErrorCode::None,
             generation_id,

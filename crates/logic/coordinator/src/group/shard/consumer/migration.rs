@@ -28,14 +28,14 @@ impl GroupShard {
     pub(super) fn upgraded(&self, classic: &ClassicGroup, cluster: &dyn ClusterView) -> Result<Draft<'static>, String> {
         let protocol = classic.protocol.as_deref();
         let id = &classic.id;
-        if !self.config.consumer_upgrade || !classic.is_consumers() {
-            return Err(format!("Group {id} is not a consumer group."));
+        let because = |reason: &str| format!("Cannot upgrade classic group {id} to consumer group because {reason}.");
+        if !self.config.consumer_upgrade {
+            return Err(because("online upgrade is disabled"));
         }
-        let malformed = || {
-            format!(
-                "Cannot upgrade classic group {id} to consumer group because the embedded consumer protocol is malformed."
-            )
-        };
+        if !classic.is_consumers() {
+            return Err(because("the group does not use the consumer embedded protocol"));
+        }
+        let malformed = || because("the embedded consumer protocol is malformed");
         let mut draft = Draft::new(Cow::Owned(ConsumerGroup::new(classic.id.clone())));
         draft.put_tombstone(RecordKey::encode_group_metadata(id));
         draft.set_epoch(GroupEpoch {
@@ -54,9 +54,9 @@ impl GroupShard {
             let subscription = decode_subscription(&metadata).map_err(|_| malformed())?;
             let assignment = decode_assignment(&member.assignment).map_err(|_| malformed())?;
             if assignment.has_user_data {
-                return Err(format!(
-                    "Cannot upgrade classic group {id} to consumer group because an unsupported custom assignor is in use. \
-                     Please refer to the documentation or switch to a default assignor before re-attempting the upgrade."
+                return Err(because(
+                    "an unsupported custom assignor is in use. Please refer to the documentation or switch to a \
+                     default assignor before re-attempting the upgrade",
                 ));
             }
             let mut held = by_id(&assignment.assigned, cluster);
@@ -90,18 +90,25 @@ impl GroupShard {
         Ok(draft)
     }
 
-    /// Converts the group to a classic one if only classic members are left. The group epoch becomes the generation.
-    /// All members must join again, and keep their partitions until then.
+    /// Converts the group to a classic one if only classic members are left. All members must join again, and keep
+    /// their partitions until then.
+    ///
+    /// The members' epoch becomes the generation, so their commits and heartbeats stay valid. A classic group has only
+    /// one generation. So while the epochs differ, the conversion waits for the JoinGroup that levels them.
     pub(super) fn downgrade_if_classic(&self, draft: &mut Draft<'_>, now: TimestampMs, cluster: &dyn ClusterView) {
         let members = &draft.group.members;
         let all_classic = draft.group.subscriptions.classic_members == members.len();
         let max_size = usize::try_from(self.config.max_size).unwrap_or(0);
-        if !self.config.consumer_downgrade || members.is_empty() || members.len() > max_size || !all_classic {
+        if !self.config.consumer_downgrade || members.len() > max_size || !all_classic {
             return;
         }
+        let epochs = BTreeSet::from_iter(members.iter().map(|(_, member)| member.current.epoch));
+        let Some(&generation) = epochs.first().filter(|_| epochs.len() == 1) else {
+            return;
+        };
         let mut group = ClassicGroup::new(draft.group.id.clone(), self.wall.stored(now));
         group.protocol_type = Some(CONSUMER.to_owned());
-        group.generation = draft.group.epoch.epoch;
+        group.generation = generation;
         for (member_id, member) in members.iter() {
             let wants = &member.subscription;
             let Some(classic) = &wants.classic else { continue };
