@@ -23,6 +23,7 @@ pub struct ApiState {
     pub(crate) misfits: Misfits,
     pub(super) throttled_readers: ThrottledReaders,
     pub(super) creation_warnings: RepeatedWarnings,
+    pub(super) join_warnings: RepeatedWarnings,
     pub(super) metadata: MetadataCache,
     /// The id of the next client connection.
     pub(crate) next_connection: AtomicU64,
@@ -43,6 +44,7 @@ impl ApiState {
             misfits: Misfits::default(),
             throttled_readers: ThrottledReaders::default(),
             creation_warnings: RepeatedWarnings::default(),
+            join_warnings: RepeatedWarnings::default(),
             metadata: MetadataCache::default(),
             next_connection: AtomicU64::new(0),
         }

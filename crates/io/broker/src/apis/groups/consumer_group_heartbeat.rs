@@ -10,7 +10,7 @@ use types::{ErrorCode, PartitionIndex, TopicId, TopicName};
 use wire::messages::consumer_group_heartbeat_response::{Assignment as WireAssignment, TopicPartitions};
 use wire::messages::{self};
 
-use super::group_answers::{ask, owned, pick, wire_text};
+use super::group_answers::{ask, log_refused_join, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
 use crate::clients::ClientConnection;
@@ -24,6 +24,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         return respond(&header, &to_response(Err(error)));
     }
     if !broker.config.groups.consumer_protocol || !serves_consumer_groups(&broker.shared.image.load()) {
+        let reason = "group.coordinator.rebalance.protocols or group.version turns the consumer protocol off";
+        log_refused_join(&broker, &body.group_id.0, ErrorCode::UnsupportedVersion, Some(reason));
         let refusal = ConsumerGroupHeartbeatResponse::error(ErrorCode::UnsupportedVersion, None);
         return respond(&header, &to_response(Ok(refusal)));
     }
@@ -65,6 +67,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     let request = GroupRequest::ConsumerGroupHeartbeat(Box::new(asked));
     let answer = ask(&broker, &group_id, request, pick!(ConsumerGroupHeartbeat)).await;
+    if let (0, Ok(answer)) = (body.member_epoch, &answer) {
+        log_refused_join(&broker, &group_id, answer.error, answer.message.as_deref());
+    }
     respond(&header, &to_response(answer))
 }
 

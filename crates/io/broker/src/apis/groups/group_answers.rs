@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use access::{Operation, Resource};
 use coordinator::{CommitOrigin, GroupRequest, LATE_COMMIT, OffsetCommitResponse};
 use replicas::ResponseRoom;
+use tokio::time::Instant;
 use types::{ErrorCode, ProducerId};
 use wire::messages::GroupId;
 use wire::protocol::StrBytes;
@@ -82,6 +83,32 @@ pub(super) fn check_not_late(answer: &Result<OffsetCommitResponse, ErrorCode>) -
         return Err(ApiFault::LateCopy);
     }
     Ok(())
+}
+
+/// Logs why a client can't join a group, if no retry helps. Some clients show only the error code, or nothing.
+pub(crate) fn log_refused_join(broker: &BrokerContext, group_id: &str, error: ErrorCode, reason: Option<&str>) {
+    const LASTING: &[ErrorCode] = &[
+        ErrorCode::GroupIdNotFound,
+        ErrorCode::GroupMaxSizeReached,
+        ErrorCode::InconsistentGroupProtocol,
+        ErrorCode::InvalidRegularExpression,
+        ErrorCode::InvalidSessionTimeout,
+        ErrorCode::UnreleasedInstanceId,
+        ErrorCode::UnsupportedAssignor,
+        ErrorCode::UnsupportedVersion,
+    ];
+    // Both texts may come from the client.
+    let shortened = |text: &str| text[..text.floor_char_boundary(500)].to_owned();
+    if LASTING.contains(&error) {
+        let (group, reason) = (shortened(group_id), reason.map(shortened));
+        if broker
+            .apis
+            .join_warnings
+            .is_due(&format!("{error:?} {group}"), Instant::now())
+        {
+            tracing::warn!(group, ?error, reason, "refused a client that tries to join a group");
+        }
+    }
 }
 
 /// Converts optional text from the wire.

@@ -8,7 +8,7 @@ use types::ErrorCode;
 use wire::messages::join_group_response::JoinGroupResponseMember;
 use wire::{RequestHeader, messages};
 
-use super::group_answers::{ask, check_group, owned, pick, wire_text};
+use super::group_answers::{ask, check_group, log_refused_join, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::clients::ClientConnection;
@@ -33,6 +33,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         }
         Err(error) => Err(error),
     };
+    if let Ok(answer) = &answer {
+        log_refused_join(&broker, &group_id, answer.error, None);
+    }
     respond(&header, &to_response(answer, &member_id, header.api_version))
 }
 

@@ -17,7 +17,7 @@ use wire::messages::share_group_heartbeat_response::{Assignment as WireAssignmen
 use super::share_answers::check_served;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
-use crate::apis::groups::group_answers::{ask, owned, pick, wire_text};
+use crate::apis::groups::group_answers::{ask, log_refused_join, owned, pick, wire_text};
 use crate::context::{ApiRequest, BrokerContext};
 
 /// The longest time that a heartbeat waits for states to be created.
@@ -61,9 +61,14 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 .with_heartbeat_interval_ms(milliseconds(interval))
                 .with_assignment(membership.assignment.as_ref().map(wire_assignment))
         }
-        Err(refusal) => response
-            .with_error_code(refusal.error.code())
-            .with_error_message(wire_text(refusal.message.as_deref())),
+        Err(refusal) => {
+            if body.member_epoch == 0 {
+                log_refused_join(&broker, &body.group_id.0, refusal.error, refusal.message.as_deref());
+            }
+            response
+                .with_error_code(refusal.error.code())
+                .with_error_message(wire_text(refusal.message.as_deref()))
+        }
     };
     respond(&header, &response)
 }

@@ -17,7 +17,7 @@ use super::served::check_served;
 use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
-use crate::apis::groups::group_answers::{ask, pick};
+use crate::apis::groups::group_answers::{ask, log_refused_join, pick};
 use crate::apis::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -49,10 +49,14 @@ async fn heartbeat(
         check_topics(&access, topology)?;
     }
     asked.check().map_err(|(code, reason)| ApiError::new(code, reason))?;
+    let joins = asked.member_epoch == 0;
     let asked = GroupRequest::StreamsGroupHeartbeat(Box::new(asked));
     let answer = ask(broker, &group_id, asked, pick!(StreamsGroupHeartbeat)).await;
     let mut answer = answer.map_err(plain)?;
     if !answer.error.is_none() {
+        if joins {
+            log_refused_join(broker, &group_id, answer.error, answer.message.as_deref());
+        }
         return Err(ApiError::new(answer.error, answer.message.unwrap_or_default()));
     }
     if !answer.topics_to_create.is_empty()

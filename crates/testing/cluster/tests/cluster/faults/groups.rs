@@ -1,8 +1,10 @@
 //! Consumer groups during failures of their coordinator.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use cluster::{ClusterBuilder, Group, History, Outcome, Workload, WorkloadSpec};
+use cluster::{ClusterBuilder, Group, History, Outcome, TopicSpec, Workload, WorkloadSpec, wait_until};
+use rdkafka::consumer::{BaseConsumer, Consumer as _};
 
 use crate::{PARTITIONS, TOPIC, three_nodes, verify};
 
@@ -56,4 +58,30 @@ fn the_log_says_once_why_groups_wait_for_the_offsets_topic() {
         .lines()
         .filter(|line| line.contains("WARN") && line.contains(setting));
     assert_eq!(warnings.count(), 1, "{log}");
+}
+
+#[test]
+fn the_log_says_why_a_group_keeps_the_classic_protocol() {
+    let builder = ClusterBuilder::new(1).property("group.consumer.migration.policy", "disabled");
+    let mut cluster = builder
+        .property("group.initial.rebalance.delay.ms", "0")
+        .start()
+        .unwrap();
+    cluster.create_topic(&TopicSpec::new(TOPIC, 1, 1)).unwrap();
+    let member = |protocol| {
+        let mut config = cluster.client();
+        config.set("group.id", GROUP).set("group.protocol", protocol);
+        let consumer: BaseConsumer = config.create().unwrap();
+        consumer.subscribe(&[TOPIC]).unwrap();
+        consumer
+    };
+    let old = member("classic");
+    wait_until("an assignment", 60, || {
+        let _ = old.poll(Duration::from_millis(50));
+        Ok((old.assignment()?.count() > 0).then_some(()))
+    })
+    .unwrap();
+    let _new = member("consumer");
+    let reason = "classic group workers to consumer group because online upgrade is disabled";
+    cluster.node(1).unwrap().wait_for_log(reason, 60).unwrap();
 }
