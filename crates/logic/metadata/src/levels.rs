@@ -67,6 +67,8 @@ impl Level {
     pub const FIRST_VIEWS: Self = Self(6);
     /// From this level on, the metadata keeps what an interrupted rescue needs of the topic that it replaces.
     pub const REPLACED_TOPICS: Self = Self(6);
+    /// From this level on, a share group's state has the ends of its retry delays.
+    pub const RETRY_TIMES: Self = Self(6);
     /// The lowest level at which this build serves clients.
     pub const OLDEST: Self = Self(5);
     /// The highest level that this build supports.

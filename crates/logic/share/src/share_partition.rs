@@ -169,7 +169,7 @@ impl SharePartition {
     /// Whether the stored state has all that this one has. The leader may then unload the share-partition.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
-        // Only the memory knows that a retry delay is over.
+        // Without a stored end, only the memory knows that a retry delay is over.
         let has_no_delay = |range: &InFlight| self.rules.retry_delay_after(range.deliveries) <= 0;
         let rests = |range: &InFlight| (range.state == State::Available && has_no_delay(range)) || range.is_finished();
         self.write_progress().is_none() && !self.is_handing_over() && self.window.ranges().all(rests)

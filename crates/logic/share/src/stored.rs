@@ -29,6 +29,8 @@ pub struct StateBatch {
     pub state: RecordState,
     /// How often they were delivered.
     pub delivery_count: i16,
+    /// When the retry delay of available records ends, in this leader's time.
+    pub retry_at: Option<TimestampMs>,
 }
 
 impl StateBatch {
@@ -68,7 +70,7 @@ impl SharePartition {
             window.change(&offsets, |range| {
                 range.deliveries = batch.delivery_count.max(0);
                 range.state = loaded_state(batch, &rules);
-                if range.state == State::Available && range.deliveries > 0 {
+                if range.record_state() == RecordState::Available && range.deliveries > 0 {
                     range.companions = offsets.clone();
                 }
             });
@@ -93,13 +95,15 @@ impl SharePartition {
         }
     }
 
-    /// Starts the retry delays of a loaded share-partition anew. Their ends aren't stored, and an early retry would use up
-    /// a delivery.
-    pub fn restart_delays(&mut self, now: TimestampMs) {
+    /// Continues the retry delays of a loaded share-partition. None lasts longer than a whole delay, whatever an earlier
+    /// leader's clock has said. Without a stored end it starts anew, because an early retry would use up a delivery.
+    pub fn resume_delays(&mut self, now: TimestampMs) {
         self.window.change(&(self.window.start()..self.window.end()), |range| {
-            if let (State::Available, delay @ 1..) = (&range.state, self.rules.retry_delay_after(range.deliveries)) {
-                range.state = State::Delayed {
-                    until: now.plus_ms(delay),
+            if range.record_state() == RecordState::Available {
+                let latest = now.plus_ms(self.rules.retry_delay_after(range.deliveries));
+                range.state = match range.due().map_or(latest, |stored| stored.min(latest)) {
+                    until if until > now => State::Delayed { until },
+                    _ => State::Available,
                 };
             }
         });
@@ -143,6 +147,7 @@ impl SharePartition {
                 let continues = |previous: &&mut StateBatch| {
                     previous.last.next() == batch.first
                         && (previous.state, previous.delivery_count) == (batch.state, batch.delivery_count)
+                        && previous.retry_at == batch.retry_at
                 };
                 match batches.last_mut().filter(continues) {
                     Some(previous) => previous.last = batch.last,
@@ -204,7 +209,9 @@ impl SharePartition {
 
 fn loaded_state(batch: &StateBatch, rules: &ShareRules) -> State {
     match batch.state {
-        RecordState::Available | RecordState::Acquired => State::Available,
+        RecordState::Available | RecordState::Acquired => batch
+            .retry_at
+            .map_or(State::Available, |until| State::Delayed { until }),
         RecordState::Acknowledged => State::Acknowledged,
         // The cause isn't stored.
         RecordState::Archiving => State::Archiving {
@@ -225,6 +232,7 @@ fn stored_batch(range: &InFlight) -> StateBatch {
         last: range.offsets.end.plus(-1),
         state: range.record_state(),
         delivery_count: range.deliveries,
+        retry_at: range.due().filter(|_| range.holder().is_none()),
     };
     match batch.state {
         RecordState::Available if bugs::is_planted(bugs::Bug::ShareCountsNotStored) => {

@@ -278,7 +278,7 @@ impl LedPartition {
         stored_rules.lock_ms = tenure.lock_ms;
         let (mut share, now) = (load(stored_rules), self.services.now());
         share.set_rules(state.settings.rules);
-        share.restart_delays(now);
+        share.resume_delays(now);
         if let Some(end) = tenure.pause_below {
             share.begin_handover(end, tenure.earlier_lock_ms, now);
         }

@@ -105,12 +105,14 @@ impl LedPartition {
             self.cut_to_log(&mut stored).await?;
         }
         self.open_tenure(tries.tenure, &stored).await?;
+        let shift_ms = self.services.wall_shift_ms();
         let batches = stored.batches.iter().map(|batch| StateBatch {
             first: batch.first_offset,
             last: batch.last_offset,
             // An unknown state must not hide a record.
             state: RecordState::from_code(batch.delivery_state).unwrap_or(RecordState::Available),
             delivery_count: batch.delivery_count,
+            retry_at: batch.retry_at.map(|at| at.plus_ms(-shift_ms)),
         });
         let batches: Vec<StateBatch> = batches.collect();
         self.lock().state_epoch = Some(epochs.state);

@@ -55,6 +55,11 @@ impl Services {
         TimestampMs(millis(self.began.elapsed()))
     }
 
+    /// How far the wall clock is ahead of [`Self::now`]. Only its times mean something to another leader.
+    pub(super) fn wall_shift_ms(&self) -> i64 {
+        self.replicas.shared().clock.now().0.saturating_sub(self.now().0)
+    }
+
     /// The instant at which [`Self::now`] reaches `time`.
     pub(super) fn instant(&self, time: TimestampMs) -> Instant {
         self.began + Duration::from_millis(time.0.unsigned_abs())

@@ -4,6 +4,7 @@
 //! The task also compares its epochs with the stored ones now and then. Without a write, nothing else would show that
 //! the offsets were altered while this broker couldn't be reached.
 
+use std::cell::LazyCell;
 use std::ops::Range;
 use std::pin::pin;
 use std::sync::atomic::Ordering;
@@ -13,6 +14,7 @@ use coordinator::share_state::{ShareState, StateBatch, StateMarks, Tenures};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use metadata::levels::Level;
 use share::{DeadLetter, SharePartition, StoredState};
 use tokio::time::{sleep, sleep_until};
 use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
@@ -217,11 +219,14 @@ impl<'a> Task<'a> {
 
     fn write(&self, write: StoredState, led_in: LeaderEpoch, tenures: Tenures) -> BoxFuture<'a, Outcome> {
         let led = self.led;
+        let stores_times = led.services.replicas.shared().image.load().level() >= Level::RETRY_TIMES;
+        let shift_ms = LazyCell::new(|| led.services.wall_shift_ms());
         let batches = write.batches.iter().map(|batch| StateBatch {
             first_offset: batch.first,
             last_offset: batch.last,
             delivery_state: batch.state.code(),
             delivery_count: batch.delivery_count,
+            retry_at: batch.retry_at.filter(|_| stores_times).map(|at| at.plus_ms(*shift_ms)),
         });
         // A mirrored log has the source's epochs, which are lower than its leader's.
         let last = led.services.end_of_epoch(led.key.partition, led_in);

@@ -58,7 +58,7 @@ impl ShareStateClient {
     ///
     /// # Errors
     /// FENCED_LEADER_EPOCH if a later leader has read the state.
-    pub(crate) async fn read(&self, key: &SharePartitionKey, leader_epoch: LeaderEpoch) -> ShareStateResponse {
+    pub async fn read(&self, key: &SharePartitionKey, leader_epoch: LeaderEpoch) -> ShareStateResponse {
         self.ask(key, StateOperation::Read(leader_epoch)).await
     }
 

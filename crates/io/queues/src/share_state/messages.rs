@@ -58,6 +58,7 @@ pub(crate) fn state_to_message(state: &ShareState) -> StoredShareState {
         last_offset: batch.last_offset.0,
         delivery_state: batch.delivery_state.into(),
         delivery_count: batch.delivery_count.into(),
+        retry_at_ms: batch.retry_at.map(|at| at.0),
     };
     StoredShareState {
         state_epoch: state.state_epoch,
@@ -76,6 +77,7 @@ pub(crate) fn state_from_message(state: &StoredShareState) -> ShareState {
         last_offset: Offset(batch.last_offset),
         delivery_state: batch.delivery_state.try_into().unwrap_or(-1),
         delivery_count: batch.delivery_count.try_into().unwrap_or(-1),
+        retry_at: batch.retry_at_ms.map(TimestampMs),
     };
     ShareState {
         state_epoch: state.state_epoch,

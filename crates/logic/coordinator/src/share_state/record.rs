@@ -18,6 +18,8 @@ const OPENED_TAG: u32 = 10_002;
 const CLOSED_TAG: u32 = 10_003;
 const LOCK_TAG: u32 = 10_004;
 const EARLIER_LOCK_TAG: u32 = 10_005;
+/// The tag of [`StateBatch::retry_at`], inside a batch.
+const RETRY_AT_TAG: u32 = 10_000;
 /// The size of an encoded state batch without tagged fields.
 const BATCH_BYTES: usize = 20;
 
@@ -179,13 +181,19 @@ fn read_end(reader: &mut Reader<'_>) -> Result<(Vec<StateBatch>, i32, StateMarks
     let count = reader.count(BATCH_BYTES)?;
     let mut batches = Vec::with_capacity(count);
     for _ in 0..count {
-        batches.push(StateBatch {
+        let mut batch = StateBatch {
             first_offset: Offset(reader.i64()?),
             last_offset: Offset(reader.i64()?),
             delivery_state: reader.i8()?,
             delivery_count: reader.i16()?,
-        });
-        reader.tags(|_, _| {})?;
+            retry_at: None,
+        };
+        reader.tags(|tag, field| {
+            if tag == RETRY_AT_TAG {
+                batch.retry_at = field.i64().ok().map(TimestampMs);
+            }
+        })?;
+        batches.push(batch);
     }
     let mut complete_count = Ok(COMPLETE_COUNT_DEFAULT);
     let mut marks = StateMarks::default();
@@ -204,12 +212,15 @@ fn read_end(reader: &mut Reader<'_>) -> Result<(Vec<StateBatch>, i32, StateMarks
 
 fn write_end(writer: Writer, batches: &[StateBatch], complete_count: i32, marks: StateMarks) -> Bytes {
     let writer = batches.iter().fold(writer.count(batches.len()), |writer, batch| {
+        let retry_at = batch
+            .retry_at
+            .map(|at| (RETRY_AT_TAG, Bytes::copy_from_slice(&at.0.to_be_bytes())));
         writer
             .i64(batch.first_offset.0)
             .i64(batch.last_offset.0)
             .i8(batch.delivery_state)
             .i16(batch.delivery_count)
-            .tags(&[])
+            .tags(retry_at.as_slice())
     });
     let tag = (complete_count != COMPLETE_COUNT_DEFAULT).then(|| {
         (

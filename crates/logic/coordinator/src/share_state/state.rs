@@ -1,5 +1,6 @@
 //! The stored state of one share-partition, and how a write is merged into it.
 
+use std::cmp::max_by_key;
 use std::sync::Arc;
 
 use types::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition};
@@ -58,6 +59,8 @@ pub struct StateBatch {
     pub delivery_state: i8,
     /// How often the records were delivered.
     pub delivery_count: i16,
+    /// When the retry delay of available records ends, by the wall clock.
+    pub retry_at: Option<TimestampMs>,
 }
 
 impl StateBatch {
@@ -229,7 +232,7 @@ impl ShareState {
 }
 
 /// Turns any batches into ascending and disjoint ones that begin at `start_offset` or later. Where batches overlap, the
-/// most advanced state and the highest count remain.
+/// most advanced state and the highest count remain, with the latest retry time of that count.
 pub(super) fn combine(mut batches: Vec<StateBatch>, start_offset: Offset) -> Vec<StateBatch> {
     batches.retain_mut(|batch| {
         batch.first_offset = batch.first_offset.max(start_offset);
@@ -260,24 +263,26 @@ fn append_overlapping(combined: &mut Vec<StateBatch>, batches: &[StateBatch]) {
     let mut cuts: Vec<Offset> = batches.iter().flat_map(bounds).collect();
     cuts.sort();
     cuts.dedup();
-    let mut pieces: Vec<Option<(i8, i16)>> = vec![None; cuts.len()];
+    let mut pieces: Vec<Option<StateBatch>> = vec![None; cuts.len()];
     for batch in batches {
         let [from, to] = bounds(batch).map(|bound| cuts.partition_point(|cut| *cut < bound));
         for piece in &mut pieces[from..to] {
-            let (state, count) = piece.unwrap_or((batch.delivery_state, batch.delivery_count));
-            let state = std::cmp::max_by_key(state, batch.delivery_state, |state| advancement(*state));
-            *piece = Some((state, count.max(batch.delivery_count)));
+            let old = piece.unwrap_or(*batch);
+            let delivery_state = max_by_key(old.delivery_state, batch.delivery_state, |state| advancement(*state));
+            let latest = max_by_key(old, *batch, |it| (it.delivery_count, it.retry_at));
+            *piece = Some(StateBatch {
+                delivery_state,
+                retry_at: latest.retry_at.filter(|_| delivery_state == AVAILABLE),
+                ..latest
+            });
         }
     }
     for (piece, between) in pieces.into_iter().zip(cuts.windows(2)) {
-        let Some((delivery_state, delivery_count)) = piece else {
-            continue;
-        };
+        let Some(piece) = piece else { continue };
         let batch = StateBatch {
             first_offset: between[0],
             last_offset: between[1].plus(-1),
-            delivery_state,
-            delivery_count,
+            ..piece
         };
         append(combined, batch);
     }
@@ -287,7 +292,8 @@ fn append(combined: &mut Vec<StateBatch>, batch: StateBatch) {
     match combined.last_mut() {
         Some(last)
             if last.last_offset.next() == batch.first_offset
-                && (last.delivery_state, last.delivery_count) == (batch.delivery_state, batch.delivery_count) =>
+                && (last.delivery_state, last.delivery_count) == (batch.delivery_state, batch.delivery_count)
+                && last.retry_at == batch.retry_at =>
         {
             last.last_offset = batch.last_offset;
         }

@@ -40,6 +40,7 @@ fn batch(first: i64, last: i64, delivery_state: i8, delivery_count: i16) -> Stat
         last_offset: Offset(last),
         delivery_state,
         delivery_count,
+        retry_at: None,
     }
 }
 
@@ -510,4 +511,32 @@ fn a_successor_inherits_once_and_only_for_the_epochs_that_have_returned() {
         assert_eq!(read.marks.log_epoch, Some(LeaderEpoch(bound)));
     }
     assert_eq!(former.for_successor(LeaderEpoch(0)), ShareState::fresh(1, Offset::ZERO));
+}
+
+#[test]
+fn the_retry_time_of_the_last_delivery_is_stored_in_any_order() {
+    let delayed = |first, last, count, at| StateBatch {
+        retry_at: Some(TimestampMs(at)),
+        ..batch(first, last, AVAILABLE, count)
+    };
+    let written = [
+        delayed(20, 23, 1, 900),
+        delayed(21, 21, 2, 700),
+        batch(22, 22, ACKNOWLEDGED, 1),
+        delayed(24, 24, 1, 901),
+    ];
+    let expected = [
+        delayed(20, 20, 1, 900),
+        written[1],
+        written[2],
+        delayed(23, 23, 1, 900),
+        written[3],
+    ];
+    for order in [[0, 1, 2, 3], [3, 2, 1, 0], [1, 0, 3, 2]] {
+        let mut shell = Shell::in_use();
+        for at in order {
+            shell.ask(0, Write(state(20, 0, &[written[at]]))).unwrap();
+        }
+        assert_eq!(shell.after_failover().unwrap().batches, expected);
+    }
 }

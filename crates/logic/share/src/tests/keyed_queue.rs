@@ -65,7 +65,7 @@ impl KeyedQueue {
     pub(super) fn fail_over(&mut self, end: Offset) {
         let earlier_lock_ms = self.queue.share.longest_lock_ms();
         self.queue.reload();
-        self.queue.share.restart_delays(self.queue.now);
+        self.queue.share.resume_delays(self.queue.now);
         self.queue.share.begin_handover(end, earlier_lock_ms, self.queue.now);
     }
 }

@@ -144,6 +144,7 @@ impl Queue {
             last: *offset,
             state: *state,
             delivery_count: *delivery_count,
+            retry_at: None,
         };
         let batches: Vec<StateBatch> = self.stored.range(self.stored_start..).map(batch).collect();
         self.share = SharePartition::load(self.stored_start, &batches, self.share.rules);

@@ -1,10 +1,12 @@
 //! Writes, failed writes, reloads and dead letters.
 
-use types::Offset;
+use types::{Offset, TimestampMs};
 
 use super::queue::{Queue, RULES};
 use crate::AckType::{Accept, Gap, Reject, Release};
-use crate::{DeadLetter, DeadLetterCause, RecordState, ShareRules, StateBatch, StoredState, WriteProgress};
+use crate::{
+    DeadLetter, DeadLetterCause, RecordState, SharePartition, ShareRules, StateBatch, StoredState, WriteProgress,
+};
 
 const WITH_LETTERS: ShareRules = ShareRules {
     has_dead_letters: true,
@@ -35,6 +37,7 @@ fn changes_during_a_write_are_merged_into_the_next() {
             last: Offset(6),
             state: RecordState::Acknowledged,
             delivery_count: 1,
+            retry_at: None,
         }],
     };
     assert_eq!(queue.share.begin_write(), Some(merged));
@@ -127,4 +130,33 @@ fn a_record_at_its_limit_becomes_a_dead_letter() {
     assert_eq!(causes, [(DeadLetterCause::DeliveryLimit, 2)]);
     let totals = queue.share.take_totals();
     assert_eq!((totals.expired, totals.over_limit), (2, 1));
+}
+
+#[test]
+fn a_new_leader_continues_a_retry_delay_and_never_exceeds_it() {
+    let rules = ShareRules {
+        retry_delay_ms: 40_000,
+        ..RULES
+    };
+    let mut queue = Queue::new(rules, 1, 1);
+    queue.poll("a", 1);
+    queue.try_ack("a", 0..1, &[Release as i8]).unwrap();
+    let stored = queue.share.begin_write().unwrap().batches[0];
+    let due_after_load = |batch, now| {
+        let mut share = SharePartition::load(Offset::ZERO, &[batch], rules);
+        share.resume_delays(TimestampMs(now));
+        share.next_due().map(|due| due.0)
+    };
+    assert_eq!(due_after_load(stored, 30_000), Some(40_000));
+    assert_eq!(due_after_load(stored, 40_000), None);
+    assert_eq!(
+        due_after_load(stored, -500_000),
+        Some(-460_000),
+        "the earlier leader's clock was ahead"
+    );
+    let without_end = StateBatch {
+        retry_at: None,
+        ..stored
+    };
+    assert_eq!(due_after_load(without_end, 30_000), Some(70_000));
 }

@@ -220,6 +220,7 @@ mod tests {
                 last_offset: Offset(5),
                 delivery_state: 2,
                 delivery_count: 4,
+                retry_at: None,
             }],
         };
         let expected = concat!(

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use types::TransactionVersion::V1;
 use types::{ErrorCode, Offset, ProducerIdAndEpoch, TimestampMs, TransactionMarker};
 
-use super::queue::{LOCK, Queue, VERSION, WAIT, acquired, assert_waits, at_once, named};
+use super::queue::{LOCK, Queue, VERSION, WAIT, acquired, assert_waits, at_once, key, named};
 
 #[tokio::test(start_paused = true)]
 async fn version_1_takes_whole_batches_and_the_record_limit_shares_one() {
@@ -195,6 +195,31 @@ async fn a_retry_delay_outlasts_the_leader_and_ends_for_good() {
     assert_eq!(queue.member("b").fetch(1).await, []);
     sleep(Duration::from_secs(600)).await;
     assert_eq!(at_once(queue.member("c").fetch(1)).await, [(0, 0, 2)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_delay_ends_at_its_stored_time() {
+    let queue = Queue::new().await;
+    queue.set("klamm.share.retry.delay.ms", "86400000").await;
+    queue.produce(2).await;
+    let (mut member, context) = (queue.member("a"), queue.lone.context());
+    assert_eq!(member.fetch(2).await, [(0, 1, 1)]);
+    let released = context.shared.clock.now();
+    member.must(Release, 0, 0).await;
+    let epoch = context.share_state.summary(&key()).await.unwrap().unwrap().leader_epoch;
+    let mut state = context.share_state.read(&key(), epoch).await.unwrap().unwrap();
+    assert!(
+        state.batches[0].retry_at >= Some(released.plus_ms(86_400_000)),
+        "{state:?}"
+    );
+
+    // The second record was released a day earlier.
+    state.batches[0].first_offset = Offset(1);
+    state.batches[0].last_offset = Offset(1);
+    state.batches[0].retry_at = Some(released.plus_ms(-60_000));
+    context.share_state.write(&key(), state).await.unwrap();
+    queue.interrupt_leadership().await;
+    assert_eq!(at_once(queue.member("b").fetch(2)).await, [(1, 1, 2)]);
 }
 
 #[tokio::test(start_paused = true)]

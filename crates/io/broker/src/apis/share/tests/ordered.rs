@@ -207,6 +207,7 @@ async fn a_new_leader_needs_no_finished_record() {
         last_offset: Offset(1),
         delivery_state: 4,
         delivery_count: 1,
+        retry_at: None,
     });
     states.write(&key(), state).await.unwrap();
     queue.interrupt_leadership().await;

@@ -187,3 +187,13 @@ fn a_deleted_topic_is_forgotten() {
     queue.notice_deleted_topics();
     assert_eq!(queue.describe().unwrap().initialized, queue.partitions(&[("u", &[0])]));
 }
+
+/// As in Kafka 4.4.
+#[test]
+fn after_a_reset_of_one_partition_the_others_begin_at_zero() {
+    let mut queue = Queue::new(&[("t", 2)]);
+    queue.alter(queue.partitions(&[("t", &[1])])).unwrap();
+    queue.settle();
+    queue.visit(&["t"]);
+    assert_eq!(start_offsets(&queue), [0, -1]);
+}
