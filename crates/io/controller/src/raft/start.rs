@@ -15,7 +15,7 @@ use super::files::origin::Origin;
 use super::files::snapshots::Snapshots;
 use super::log_store::LogStore;
 use super::members::learner_terms::{LearnerTerms, pass_learner_terms};
-use super::members::{bootstrap, copied};
+use super::members::{bootstrap, copied, lost_identity};
 use super::network::{Network, Votes, Wire};
 use super::node::Node;
 use super::peers::Peers;
@@ -86,11 +86,11 @@ async fn open(
     identity: Identity,
 ) -> Result<Arc<Node>, QuorumError> {
     let raft_config = raft_config(config)?;
-    let identity = Arc::new(identity);
     let fatal = watch::Sender::new(None);
     let log = LogStore::open(config, Arc::clone(file_system), fatal.clone())?;
     let snapshots = Arc::new(Snapshots::open(Arc::clone(file_system), &config.directory)?);
     check_history(&log, &snapshots)?;
+    let identity = Arc::new(lost_identity::restore(identity, config, &log, &snapshots)?);
     let applied = Arc::new(Applied::new(config.recent_bytes));
     let cached = config
         .image_cache

@@ -31,6 +31,8 @@ use crate::raft::{QuorumConfig, QuorumError, proto};
 pub(crate) struct Identity {
     node_id: BrokerId,
     pub(crate) directory_id: DirectoryId,
+    /// Whether this start has found no stored identity.
+    pub(crate) is_new: bool,
     directory: PathBuf,
     configured: Option<ClusterId>,
     /// The cluster that the node's directories belong to.
@@ -86,6 +88,7 @@ impl Identity {
         let identity = Self {
             node_id: config.node_id,
             directory_id,
+            is_new: blank,
             directory: config.directory.clone(),
             configured: config.cluster_id.clone(),
             registered_in: config.registered_in.clone().or_else(|| config.formatted_for.clone()),
@@ -119,6 +122,7 @@ impl Identity {
         let anew = Self {
             node_id: self.node_id,
             directory_id: DirectoryId(new_uuid(self.seed)),
+            is_new: false,
             directory: self.directory.clone(),
             configured: self.configured.clone(),
             registered_in: self.registered_in.clone(),
@@ -136,6 +140,14 @@ impl Identity {
         anew.store(cluster_id.as_ref(), |_| {})?;
         anew.empty(files)?;
         Ok(anew)
+    }
+
+    /// Durably takes the ids of the voter that has written this directory's log.
+    pub(crate) fn of_voter(mut self, directory_id: DirectoryId, cluster_id: &ClusterId) -> std::io::Result<Self> {
+        self.directory_id = directory_id;
+        self.store(Some(cluster_id), |stored| stored.voted = true)?;
+        self.cluster_id.send_replace(Some(cluster_id.clone()));
+        Ok(self)
     }
 
     /// Deletes all files of the metadata log directory, except `identity` and the lock file.

@@ -61,16 +61,7 @@ impl Survivor {
         let last = log
             .last_log_id()
             .ok_or_else(|| refuse("contains no metadata: there is nothing to recover"))?;
-        let membership = match log.last_membership()? {
-            Some(membership) => membership,
-            None => snapshots
-                .newest()
-                .and_then(|snapshot| snapshot.meta.membership?.membership)
-                .map(membership_from)
-                .transpose()
-                .map_err(io::Error::from)?
-                .ok_or_else(|| refuse("contains no voters"))?,
-        };
+        let membership = stored_membership(&log, &snapshots)?.ok_or_else(|| refuse("contains no voters"))?;
         let own = membership
             .nodes()
             .find(|(_, member)| member.directory_id == identity.directory_id)
@@ -150,6 +141,15 @@ impl Survivor {
         RaftLogStorageExt::<TypeConfig>::blocking_append(&mut self.log, [entry]).await?;
         self.log.flush().await
     }
+}
+
+/// The newest membership in the log or its snapshots.
+pub(super) fn stored_membership(log: &LogStore, snapshots: &Snapshots) -> io::Result<Option<Membership>> {
+    if let Some(membership) = log.last_membership()? {
+        return Ok(Some(membership));
+    }
+    let stored = snapshots.newest().and_then(|it| it.meta.membership?.membership);
+    Ok(stored.map(membership_from).transpose()?)
 }
 
 impl LogStore {

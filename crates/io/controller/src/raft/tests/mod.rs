@@ -177,6 +177,10 @@ impl Cluster {
 
     async fn start(&mut self, node: i32) -> Result<MetadataQuorum, QuorumError> {
         let config = self.config(node);
+        self.start_with(node, config).await
+    }
+
+    async fn start_with(&mut self, node: i32, config: QuorumConfig) -> Result<MetadataQuorum, QuorumError> {
         let disk = self.disks.entry(node).or_default().clone();
         let transport = Arc::new(Link {
             hub: Arc::clone(&self.hub),

@@ -226,3 +226,28 @@ async fn three_nodes_with_threads_of_their_own_survive_the_loss_of_the_leader() 
         quorum.shutdown().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn voters_that_have_all_lost_their_identity_file_get_it_back() {
+    for voters in [1, 3] {
+        let mut cluster = Cluster::started(voters).await;
+        let offset = cluster.write("before").await;
+        cluster.agree(offset).await;
+        let before = Vec::from_iter((1..=voters).map(|node| cluster.node(node).status()));
+        for node in 1..=voters {
+            cluster.kill(node).await;
+            storage::FileSystem::remove_file(&cluster.disks[&node], "/metadata/identity".as_ref()).unwrap();
+        }
+        for (node, status) in (1..).zip(before) {
+            let mut config = cluster.config(node);
+            config.noted_directory_id = Some(status.directory_id);
+            config.noted_cluster_id.clone_from(&status.cluster_id);
+            let after = cluster.start_with(node, config).await.unwrap().status();
+            assert_eq!(
+                (after.directory_id, after.cluster_id),
+                (status.directory_id, status.cluster_id)
+            );
+        }
+        assert_eq!(cluster.write("after").await, MetadataOffset(offset.0 + 1));
+    }
+}
