@@ -12,7 +12,8 @@
 //!   had time to fence it. If it still leads, only the link between the two brokers is cut.
 //! - PEER-2: a fenced broker stays in the list of brokers for [`LISTED_FOR`]. If it vanished at once, librdkafka (2.10
 //!   and newer) would find the new leaders of its partitions 1 s later. A fenced broker that *hangs* (its stream is
-//!   open but silent) is removed at once, because its open connections would keep clients waiting.
+//!   open but silent) is removed at once, because its open connections would keep clients waiting. So is one
+//!   that has shut down cleanly: its leaderships have moved already, and tools would try to reach it.
 //! - PEER-3: before Metadata is answered, every leader with an open stream gets a probe, a message that it must reply
 //!   to. The response waits until each leader has replied, is lost, or is fenced.
 //!   - A newly connected client waits up to [`SPEAKS_WITHIN`], because librdkafka would wait 10 s for a hanging leader.
@@ -261,7 +262,7 @@ impl Peers {
             let was_listed = older.broker(broker.id).is_some_and(|before| !before.fenced);
             if !broker.fenced {
                 noticed.fenced.remove(&broker.id);
-            } else if was_listed {
+            } else if was_listed && !broker.in_controlled_shutdown {
                 // A fenced broker counts as hanging only if its open stream has been silent for long. An open stream
                 // alone isn't enough: a dead broker's fencing may arrive here before its stream breaks.
                 let silent = |sign: &Sign| sign.heard.elapsed() >= HANGS_AFTER;
@@ -297,7 +298,7 @@ impl Peers {
 
 #[cfg(test)]
 mod tests {
-    use metadata::proto::{MetadataRecord, RegisterBroker};
+    use metadata::proto::{BrokerChange, MetadataRecord, RegisterBroker};
 
     use super::*;
 
@@ -518,5 +519,19 @@ mod tests {
         peers.on_lost(PEER);
         peers.on_image(&image(false), &image(true));
         assert!(peers.is_listed_still(PEER), "its stream has broken: it is dead");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_broker_that_has_shut_down_is_not_listed() {
+        let (peers, mut stopped) = (Peers::default(), image(true));
+        let change = BrokerChange {
+            broker_id: PEER.0,
+            broker_epoch: stopped.broker(PEER).unwrap().epoch.0,
+            in_controlled_shutdown: Some(true),
+            ..BrokerChange::default()
+        };
+        stopped.replay(&change.into()).unwrap();
+        peers.on_image(&image(false), &stopped);
+        assert!(!peers.is_listed_still(PEER));
     }
 }
