@@ -18,6 +18,12 @@ pub trait Schema: Any + Debug + Send + Sync {
     /// The text for `normalize=true`. Orders and spellings that have no meaning don't change it.
     fn normalized(&self) -> String;
 
+    /// [`Schema::normalized`] of the text that another registry stores for this schema, if that may lose a meaning.
+    /// Those print Protobuf's maps before the nested messages.
+    fn normalized_elsewhere(&self) -> Option<String> {
+        None
+    }
+
     /// The schema for `format=serialized`, if the format has such a form: Protobuf's descriptor in base64.
     fn serialized(&self) -> Option<String> {
         None

@@ -1,4 +1,5 @@
-//! Removes the spellings and orders that have no meaning. Messages keep their order, because records refer to it.
+//! Removes the spellings and orders that have no meaning. Messages keep their order, also among the entries of
+//! maps, because records refer to it.
 
 use std::collections::BTreeSet;
 
@@ -67,11 +68,17 @@ fn sort_members(
         merge_reserved_fields(message);
         message.field.sort_by_key(|field| field.number);
         message.extension_range.sort_by_key(|range| range.start);
-        // Other registries store all fields before the nested messages, and a descriptor must find such a text.
+        sort_members(&mut message.nested_type, &mut message.enum_type, &mut message.extension);
+    }
+}
+
+/// Moves the entries of maps before the other nested messages. That changes the indexes of writers that count them.
+pub(super) fn put_maps_first(messages: &mut [DescriptorProto]) {
+    for message in messages {
         message
             .nested_type
             .sort_by_cached_key(|nested| map_entry(nested).is_none());
-        sort_members(&mut message.nested_type, &mut message.enum_type, &mut message.extension);
+        put_maps_first(&mut message.nested_type);
     }
 }
 

@@ -59,6 +59,12 @@ impl Protobuf {
         normalize::with_full_names(self.written.clone(), self.linked.file_descriptor_proto())
     }
 
+    fn sorted(&self) -> FileDescriptorProto {
+        let file = self.qualified();
+        let respelled = options::respell(&file, self.linked.parent_pool());
+        normalize::sorted(respelled.unwrap_or(file))
+    }
+
     /// The record's message and its bytes, if these fit.
     fn indexed<'a>(&self, payload: Payload<'a>) -> Result<(&Layout, &'a [u8]), Misfit> {
         let mut first_misfit = None;
@@ -108,9 +114,13 @@ impl Schema for Protobuf {
     }
 
     fn normalized(&self) -> String {
-        let file = self.qualified();
-        let respelled = options::respell(&file, self.linked.parent_pool());
-        print::file(&normalize::sorted(respelled.unwrap_or(file)))
+        print::file(&self.sorted())
+    }
+
+    fn normalized_elsewhere(&self) -> Option<String> {
+        let mut file = self.sorted();
+        normalize::put_maps_first(&mut file.message_type);
+        Some(print::file(&file))
     }
 
     fn serialized(&self) -> Option<String> {

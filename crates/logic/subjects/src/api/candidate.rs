@@ -15,7 +15,7 @@ use super::refusal::Refusal;
 use super::request::{Call, without_context};
 use crate::limits::SEARCHED_VERSIONS_MAX;
 use crate::store::definition::{Definition, Object, Reference};
-use crate::store::normal_form::normal_hash;
+use crate::store::normal_form::matching_hashes;
 use crate::store::versions::{Term, Version};
 
 #[derive(Deserialize)]
@@ -235,8 +235,9 @@ impl<'a> Call<'a> {
             .filter(may_be_same)
             .take(SEARCHED_VERSIONS_MAX)
         {
-            let own = *normalized.get_or_insert_with(|| normal_hash(&*schema));
-            if self.state.normal_hash_of(version, || self.parse_in_time(version))? == Some(own) {
+            let own = normalized.get_or_insert_with(|| matching_hashes(&*schema));
+            let found = self.state.normal_hash_of(version, || self.parse_in_time(version))?;
+            if found.is_some_and(|found| own.contains(&found)) {
                 return Ok(Match::Known(version));
             }
         }

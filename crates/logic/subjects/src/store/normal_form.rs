@@ -31,8 +31,14 @@ impl PartialEq for NormalForm {
 impl Eq for NormalForm {}
 
 /// Equal for all spellings of a schema, also with and without references.
-pub(crate) fn normal_hash(schema: &dyn Schema) -> Uuid {
+fn normal_hash(schema: &dyn Schema) -> Uuid {
     hash(schema.resolved(true).unwrap_or_else(|| schema.normalized()), "")
+}
+
+/// The [`normal_hash`] of each text that a version of this schema may have, also one from another registry.
+pub(crate) fn matching_hashes(schema: &dyn Schema) -> Vec<Uuid> {
+    let elsewhere = schema.normalized_elsewhere().map(|text| hash(text, ""));
+    elsewhere.into_iter().chain([normal_hash(schema)]).collect()
 }
 
 impl State {

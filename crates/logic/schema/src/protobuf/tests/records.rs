@@ -228,3 +228,23 @@ fn a_stored_schema_may_have_hyphens_in_its_names() {
         assert_eq!(again.record_names(record), ["my-db-1.orders.Row"]);
     }
 }
+
+#[test]
+fn normalizing_keeps_the_meaning_of_every_index() {
+    let parts = [
+        "message A { int64 a = 1; }",
+        "message B { int64 b = 1; }",
+        "map<bool, bool> m = 2;",
+        "map<bool, bool> n = 1;",
+    ];
+    for order in [[0, 1, 2, 3], [0, 2, 1, 3], [0, 2, 3, 1], [2, 0, 3, 1], [2, 3, 0, 1]] {
+        let written = schema(&format!("message O {{ {} }}", order.map(|at| parts[at]).concat()));
+        let normalized = schema(&written.normalized());
+        assert_eq!(normalized.normalized(), written.normalized());
+        for index in 0..4 {
+            let bytes = [4, 0, index * 2, 8, 100];
+            let record = Payload::after_prefix(&bytes);
+            assert_eq!(normalized.decode(record), written.decode(record), "{order:?} {index}");
+        }
+    }
+}

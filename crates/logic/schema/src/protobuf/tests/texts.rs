@@ -41,16 +41,23 @@ fn normalizing_sorts_fields_and_ignores_spellings() {
          message ByIdEntry { option map_entry = true; int32 key = 1; B value = 2; }",
     ] {
         assert_eq!(
-            schema(&format!("package p; message A {{ {body} }}")).normalized(),
-            expected
+            schema(&format!("package p; message A {{ {body} }}")).normalized_elsewhere(),
+            Some(expected.to_owned())
         );
     }
+    let maps_first =
+        "package p; message A { optional B b = 2; map<int32, B> by_id = 1; message B {} reserved 9, 7 to 8; }";
+    assert_eq!(schema(maps_first).normalized(), expected);
 }
 
 #[test]
 fn normalizing_keeps_what_has_a_meaning() {
     for (one, other) in [
         ("message A {} message B {}", "message B {} message A {}"),
+        (
+            "message A { message B {} map<bool, bool> m = 1; }",
+            "message A { map<bool, bool> m = 1; message B {} }",
+        ),
         (
             "syntax = 'proto2'; enum E { A = 1; B = 2; }",
             "syntax = 'proto2'; enum E { B = 2; A = 1; }",
