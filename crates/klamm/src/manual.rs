@@ -7,8 +7,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use config::broker_keys::BROKER_TABLES;
-use config::group_keys::GROUP_KEYS;
+use config::broker_keys::{BROKER_TABLES, all_broker_keys, broker_keys};
+use config::group_keys::group_keys;
 use config::security::needs_restart;
 use config::topic_keys::{TOPIC_KEYS, broker_synonyms};
 use config::topic_schema::SCHEMA_KEYS;
@@ -38,6 +38,7 @@ Names, types, defaults and limits are Kafka's. [Differences](differences.md#defa
 
 The column *changes* says when a new value takes effect: after a `restart`, on one running `broker`, or on the whole `cluster`.
 `klamm config alter` and `kafka-configs.sh` change running brokers.
+If Klamm caps or ignores a value, these commands warn when you set it and when you describe it. The console and the node's log also say what applies instead.
 
 This page is generated. `cargo xtask docs` writes it.
 ";
@@ -108,7 +109,11 @@ fn acting(keys: &[ConfigKey]) -> impl Iterator<Item = &ConfigKey> {
 
 fn configuration() -> String {
     let mut page = CONFIGURATION.to_owned();
-    for (subject, table) in SUBJECTS.iter().zip(BROKER_TABLES) {
+    let is_unlisted = |key: &ConfigKey| broker_keys().all(|listed| listed.name != key.name);
+    let mut unlisted = Vec::from_iter(all_broker_keys().copied().filter(is_unlisted));
+    unlisted.sort_by_key(|key| key.name);
+    let tables = SUBJECTS.iter().copied().zip(BROKER_TABLES.iter().copied());
+    for (subject, table) in tables.chain([("Throttles and other settings", &unlisted[..])]) {
         if acting(table).next().is_none() {
             continue;
         }
@@ -152,7 +157,7 @@ fn groups(page: &mut String) {
     page.push_str(
         "\n## Groups\n\nSet them with `klamm config alter group`.\n\n| setting | allowed | meaning |\n| --- | --- | --- |\n",
     );
-    for key in acting(GROUP_KEYS) {
+    for key in group_keys().filter(|key| key.support == Support::Acts) {
         let _ = writeln!(page, "| `{}` | {} | {} |", key.name, cell(&allowed(key)), cell(key.doc));
     }
 }
@@ -161,9 +166,9 @@ fn groups(page: &mut String) {
 fn accepted(page: &mut String) {
     page.push_str(
         "\n## Accepted without effect\n\nKlamm checks, keeps and shows these settings of Kafka. If one differs from \
-         its default, the node logs a warning with this advice at startup.\n",
+         its default, the node logs a warning with this advice. The commands and the console show it, too.\n",
     );
-    let keys = BROKER_TABLES.iter().copied().chain([TOPIC_KEYS]).flatten();
+    let keys = all_broker_keys().chain(TOPIC_KEYS).chain(group_keys());
     let mut gathered: Vec<(&str, Vec<&str>)> = Vec::new();
     for key in keys.filter(|key| key.support == Support::Accepts) {
         // `without_effect` returns no advice for a key's default value, so pass a made-up value.

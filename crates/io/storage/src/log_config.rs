@@ -102,9 +102,6 @@ impl Default for LogConfig {
     }
 }
 
-/// Compaction can enlarge a segment, so a compacted log's segments stay well below Kafka's limit of 2 GiB (CLEAN-7).
-const COMPACTED_SEGMENT_BYTES_MAX: u32 = 1 << 30;
-
 impl LogConfig {
     /// The settings of a log whose topic isn't known yet. They delete nothing.
     #[must_use]
@@ -119,7 +116,7 @@ impl LogConfig {
     /// The size up to which appends fill a segment, and compaction merges segments.
     pub(crate) fn full_segment_bytes(&self) -> u64 {
         u64::from(match self.compaction {
-            Some(_) => self.segment_bytes.min(COMPACTED_SEGMENT_BYTES_MAX),
+            Some(_) => self.segment_bytes.min(config::COMPACTED_SEGMENT_BYTES_MAX),
             None => self.segment_bytes,
         })
     }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use crate::broker_keys::{broker_key, broker_keys, dynamic_keys, internal_keys};
 use crate::defaults::BrokerDefaults;
 use crate::durability::{MinIsr, NEVER, syncs_by_time_only};
-use crate::group_keys::{GROUP_KEYS, INTERNAL_GROUP_KEYS, broker_key_of};
+use crate::group_keys::{GROUP_KEYS, INTERNAL_GROUP_KEYS, RETRY_DELAY, RETRY_DELAY_MAX, broker_key_of};
 use crate::key::{ConfigKey, ConfigType, UpdateMode};
 use crate::security::is_security_key;
 use crate::sources::providers::is_of_provider;
@@ -245,8 +245,12 @@ pub fn describe_group<'a>(own: impl Fn(&str) -> Option<&'a str>, broker: &Broker
             // A group has a single assignor, but the broker key behind its default holds a list. The first entry of
             // that list is the group's default.
             let value = synonyms.first().and_then(|place| place.value.clone());
-            let value = value.map(|value| match row.kind {
-                ConfigType::String => value.split(',').next().unwrap_or_default().to_owned(),
+            let value = value.map(|value| match row.name {
+                "streams.assignor.name" => value.split(',').next().unwrap_or_default().to_owned(),
+                RETRY_DELAY_MAX if own(RETRY_DELAY_MAX).is_none() => {
+                    let delay = own(RETRY_DELAY).filter(|delay| value::long(delay).ok() > value::long(&value).ok());
+                    delay.map_or(value, str::to_owned)
+                }
                 _ => value,
             });
             entry(row, value, synonyms, false)
@@ -370,6 +374,10 @@ fn normalized(kind: ConfigType, text: &str) -> String {
     match kind {
         ConfigType::List => value::list(text).join(","),
         ConfigType::Boolean => text.trim().to_ascii_lowercase(),
+        // Other clients than Java's can't read its spellings.
+        ConfigType::Double if text.trim().parse::<f64>().is_err() => {
+            value::double(text).map_or_else(|_| text.trim().to_owned(), |number| format!("{number:?}"))
+        }
         ConfigType::String
         | ConfigType::Int
         | ConfigType::Short

@@ -11,6 +11,11 @@ use crate::table::{find, keys};
 use crate::validator::Validator::{Any, AtLeast, List as ListOfTexts, OneOf, ShareOffsetReset};
 use crate::value;
 
+/// The key for the first wait of a returned record.
+pub(crate) const RETRY_DELAY: &str = "klamm.share.retry.delay.ms";
+/// The key for the limit of that wait.
+pub(crate) const RETRY_DELAY_MAX: &str = "klamm.share.retry.delay.max.ms";
+
 /// The table of group configurations, ordered by name.
 pub const GROUP_KEYS: &[ConfigKey] = keys! {
     "consumer.assignment.interval.ms": Int = "1000", AtLeast(0); ClusterWide Acts;
@@ -28,9 +33,9 @@ pub const GROUP_KEYS: &[ConfigKey] = keys! {
     "klamm.share.order.handover.ms": Int = "-1", AtLeast(-1); ClusterWide Acts;
         "How long an ordered group's records wait after a failover or a broken connection; -1 for the time of one lock.";
     "klamm.share.retry.delay.max.ms": Int = "300000", AtLeast(0); ClusterWide Acts;
-        "The longest time that a returned record waits before it is delivered again.";
+        "The longest time that a returned record waits. Unless it is set, 5 minutes or klamm.share.retry.delay.ms, whichever is longer.";
     "klamm.share.retry.delay.ms": Int = "0", AtLeast(0); ClusterWide Acts;
-        "A returned record waits this long for each of its deliveries so far, before it is delivered again.";
+        "A returned record waits this long for each of its deliveries so far, up to klamm.share.retry.delay.max.ms.";
     "share.assignment.interval.ms": Int = "1000", AtLeast(0); ClusterWide Acts;
         "The shortest time between two assignments of the group. With up to 32 members, one that moves partitions never waits.";
     "share.auto.offset.reset": String = "latest", ShareOffsetReset; ClusterWide Acts;
@@ -86,12 +91,16 @@ pub fn group_keys() -> impl Iterator<Item = &'static ConfigKey> {
     GROUP_KEYS.iter().chain(INTERNAL_GROUP_KEYS)
 }
 
+pub(crate) fn group_key(name: &str) -> Option<&'static ConfigKey> {
+    find([GROUP_KEYS, INTERNAL_GROUP_KEYS], name)
+}
+
 /// Checks one group configuration's name, type and range.
 ///
 /// # Errors
 /// Unknown keys and invalid values, both with `INVALID_CONFIG`.
 pub fn validate_group_config(key: &str, value: &str) -> Result<(), ConfigError> {
-    let row = find([GROUP_KEYS, INTERNAL_GROUP_KEYS], key).ok_or_else(|| ConfigError::unknown(key, GROUP_KEYS))?;
+    let row = group_key(key).ok_or_else(|| ConfigError::unknown(key, GROUP_KEYS))?;
     row.validate(value)?;
     let expected = match key {
         "errors.deadletterqueue.topic.name" if value.trim().starts_with("__") => {

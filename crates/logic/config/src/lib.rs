@@ -14,6 +14,7 @@
 
 mod allowed_values;
 pub mod broker_keys;
+mod caveats;
 pub mod client_metrics;
 mod defaults;
 pub mod describe;
@@ -47,6 +48,7 @@ mod validator;
 mod value;
 mod without_effect;
 
+pub use caveats::{COMPACTED_SEGMENT_BYTES_MAX, FETCHERS_MAX, OFFSETS_ROLL_BYTES, caveat, overruled};
 pub use defaults::BrokerDefaults;
 pub use describe::{ConfigEntry, ConfigSource, ConfigSynonym};
 pub use durability::{MinIsr, RETENTION_GRACE_MS, USUAL_REPLICAS, changelog_grace_ms};

@@ -294,7 +294,9 @@ impl Protocols {
 
     fn read(reader: &mut Reader<'_>, controller_names: &[String]) -> Self {
         let mut entries = Vec::new();
-        for entry in reader.list(Self::KEY) {
+        // As in Kafka, a comma may follow the last entry, and the last entry of a name counts.
+        let written = reader.text(Self::KEY).unwrap_or_default().rsplit(',').map(str::trim);
+        for entry in written.filter(|entry| !entry.is_empty()) {
             let parsed = entry.rsplit_once(':').and_then(|(name, protocol)| {
                 Some((
                     name.trim().to_ascii_uppercase(),

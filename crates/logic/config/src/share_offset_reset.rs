@@ -27,18 +27,22 @@ impl ShareOffsetReset {
     }
 }
 
-/// Parses an ISO 8601 duration as Java's `Duration` does, without signs. The form is `PnDTnHnMn.nS`, with at least one
-/// part.
+/// Parses an ISO 8601 duration as Java's `Duration` does, unless it is negative. The form is `PnDTnHnMn.nS`, with at
+/// least one part.
 fn duration(text: &str) -> Option<Duration> {
-    let upper = text.to_ascii_uppercase();
-    let rest = upper.strip_prefix('P').filter(|rest| !rest.is_empty())?;
+    let upper = text.to_ascii_uppercase().replace(',', ".");
+    let (sign, rest) = upper.split_once('P')?;
+    if rest.is_empty() || !["", "+", "-"].contains(&sign) {
+        return None;
+    }
     let (days, time) = match rest.split_once('T') {
         Some((_, "")) => return None,
         Some(both) => both,
         None => (rest, ""),
     };
     let total = seconds(days, &[('D', 86_400.0)])? + seconds(time, &[('H', 3600.0), ('M', 60.0), ('S', 1.0)])?;
-    Some(Duration::try_from_secs_f64(total).map_or(DURATION_MAX, |duration| duration.min(DURATION_MAX)))
+    let total = Some(if sign == "-" { -total } else { total }).filter(|total| *total >= 0.0)?;
+    Some(Duration::try_from_secs_f64(total.abs()).map_or(DURATION_MAX, |duration| duration.min(DURATION_MAX)))
 }
 
 /// Adds up a series of numbers with units, as in `1H30M`. Each of `units` occurs at most once, in order.
@@ -48,7 +52,8 @@ fn seconds(mut text: &str, units: &[(char, f64)]) -> Option<f64> {
         let Some((number, rest)) = text.split_once(unit) else {
             continue;
         };
-        let is_allowed = |letter: char| letter.is_ascii_digit() || (letter == '.' && unit == 'S');
+        let is_allowed =
+            |letter: char| letter.is_ascii_digit() || "+-".contains(letter) || (letter == '.' && unit == 'S');
         total += number.parse::<f64>().ok().filter(|_| number.chars().all(is_allowed))? * length;
         text = rest;
     }
@@ -65,12 +70,15 @@ mod tests {
         for (text, expected) in [
             ("PT1H", Duration::from_secs(3600)),
             ("p1dT2H3M4.5S", Duration::from_millis(93_784_500)),
+            ("+PT+1H-30M0,5S", Duration::from_millis(1_800_500)),
             ("P2D", Duration::from_secs(172_800)),
             ("P99999999999999999999999D", DURATION_MAX),
         ] {
             assert_eq!(parse(text), Some(ShareOffsetReset::ByDuration(expected)), "{text}");
         }
-        for text in ["", "P", "PT", "1H", "PT1S2H", "PT1.5H", "PT-1S", "PTS", "P1H", "PT1H1H"] {
+        for text in [
+            "", "P", "PT", "1H", "PT1S2H", "PT1.5H", "PT-1S", "-PT1S", "PTS", "P1H", "PT1H1H",
+        ] {
             assert_eq!(parse(text), None, "{text}");
         }
         assert_eq!(ShareOffsetReset::parse(" latest"), Some(ShareOffsetReset::Latest));

@@ -32,11 +32,13 @@ impl ThrottledReplicas {
             let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
             is_number.then(|| digits.parse::<i32>().ok())
         };
-        if text == "*" {
+        let mut pairs = value::list(text);
+        pairs.retain(|pair| !pair.is_empty());
+        if pairs == ["*"] {
             return Ok(Self::All);
         }
         let mut listed = BTreeSet::new();
-        for pair in value::list(text) {
+        for pair in pairs {
             let numbers = pair
                 .split_once(':')
                 .and_then(|(partition, broker)| Some((number(partition)?, number(broker)?)));

@@ -56,9 +56,23 @@ pub(crate) fn is_quoted(text: &str) -> bool {
     between('"') || between('\'')
 }
 
-/// Parses a floating point number.
+/// Parses a floating point number as Java does: it may end in `f` or `d`, and be hexadecimal, as in `0x1.8p-1`.
 pub(crate) fn double(text: &str) -> Result<f64, String> {
-    text.trim().parse().map_err(|_| "expected a decimal number".to_owned())
+    let text = text.trim().to_ascii_lowercase();
+    let number = text.strip_suffix(['f', 'd']).unwrap_or(&text);
+    let parsed = number.parse().ok().or_else(|| hexadecimal(number));
+    parsed.ok_or_else(|| "expected a decimal number".to_owned())
+}
+
+fn hexadecimal(text: &str) -> Option<f64> {
+    let (sign, rest) = text.split_once("0x")?;
+    let (digits, exponent) = rest.split_once('p')?;
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let mut digits = whole.chars().chain(fraction.chars()).peekable();
+    digits.peek().filter(|_| ["", "+", "-"].contains(&sign))?;
+    let number = digits.try_fold(0.0, |sum, digit| Some(sum * 16.0 + f64::from(digit.to_digit(16)?)))?;
+    let shift = f64::from(exponent.parse::<i32>().ok()?) - 4.0 * f64::from(u16::try_from(fraction.len()).ok()?);
+    Some(number * shift.exp2() * if sign == "-" { -1.0 } else { 1.0 })
 }
 
 /// The entries of a list without duplicates. An empty text is an empty list.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use crate::broker_keys::{broker_key, is_plugins};
 use crate::defaults::BrokerDefaults;
 use crate::error::Warning;
+use crate::group_keys::group_key;
 use crate::key::{ConfigKey, Support};
 use crate::security::{is_of_tls_listener, is_security_key, needs_restart};
 use crate::server::aiven;
@@ -110,7 +111,11 @@ const INSTEAD: &[(&[&str], &str)] = &[
         TRANSACTIONS,
     ),
     (
-        &["group.share.assignors", "group.streams.assignors"],
+        &[
+            "group.share.assignors",
+            "group.streams.assignors",
+            "streams.assignor.name",
+        ],
         "Java classes can't be loaded: share groups use the assignor simple, and streams groups sticky",
     ),
     (
@@ -122,7 +127,7 @@ const INSTEAD: &[(&[&str], &str)] = &[
         "Java classes can't be loaded: kafka-streams-groups.sh --describe shows a group's tasks and topics",
     ),
     (
-        &["group.streams.num.warmup.replicas"],
+        &["group.streams.num.warmup.replicas", "streams.num.warmup.replicas"],
         "warm-up tasks aren't assigned, as in Kafka 4.4: use group.streams.num.standby.replicas",
     ),
     (
@@ -138,6 +143,7 @@ const INSTEAD: &[(&[&str], &str)] = &[
     (
         &[
             "background.threads",
+            "consumer.assignor.offload.enable",
             "controller.socket.timeout.ms",
             "delete.records.purgatory.purge.interval.requests",
             "fetch.purgatory.purge.interval.requests",
@@ -157,19 +163,21 @@ const INSTEAD: &[(&[&str], &str)] = &[
             "producer.purgatory.purge.interval.requests",
             "request.timeout.ms",
             "server.max.startup.time.ms",
+            "share.assignor.offload.enable",
             "share.coordinator.",
             "share.fetch.purgatory.purge.interval.requests",
             "socket.connection.setup.timeout.",
+            "streams.assignor.offload.enable",
         ],
         OWN_PACE,
     ),
 ];
 
-/// Advice on what to use instead of a broker, listener or topic key that has no effect in Klamm. `None` if the key has
-/// an effect, or if the value is the default.
+/// Advice on what to use instead of a broker, listener, topic or group key that has no effect in Klamm. `None` if the
+/// key has an effect, or if the value is the default.
 #[must_use]
 pub fn without_effect(key: &str, value: &str) -> Option<&'static str> {
-    let row = broker_key(key).or_else(|| topic_key(key));
+    let row = broker_key(key).or_else(|| topic_key(key)).or_else(|| group_key(key));
     match row {
         Some(row) if row.support == Support::Acts || is_default(row, value) => None,
         Some(row) => instead(row.name),
@@ -241,7 +249,10 @@ mod tests {
 
     #[test]
     fn every_key_without_effect_has_an_alternative() {
-        for row in all_broker_keys().chain(TOPIC_KEYS) {
+        for row in all_broker_keys()
+            .chain(TOPIC_KEYS)
+            .chain(crate::group_keys::group_keys())
+        {
             assert!(
                 row.support == Support::Acts || instead(row.name).is_some(),
                 "{}",

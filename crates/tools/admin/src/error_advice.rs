@@ -103,7 +103,9 @@ fn advice(error: ErrorCode) -> Option<&'static str> {
         ErrorCode::InvalidPartitions => {
             "partitions can only be added: see `klamm topic describe` for the current number"
         }
-        ErrorCode::InvalidConfig => "see Kafka's documentation for the valid names and values",
+        ErrorCode::InvalidConfig => {
+            "see docs/reference/configuration.md in Klamm's manual for the valid names and values"
+        }
         ErrorCode::InvalidTopicException => {
             "names have 1 to 249 letters, digits, dots, underscores and dashes, and aren't . or .."
         }

@@ -70,6 +70,13 @@ pub fn note(text: &str) {
     let _ = writeln!(io::stderr(), "{}", printable_lines(&completed(text)));
 }
 
+/// Writes each warning to standard error.
+pub fn warn(warnings: impl IntoIterator<Item = String>) {
+    for warning in warnings {
+        note(&format!("warning: {warning}"));
+    }
+}
+
 /// A table with a header and no borders, so that `cut` and `grep` can process it. Each row is one line.
 pub fn table<R, C>(header: &[&str], rows: R) -> String
 where

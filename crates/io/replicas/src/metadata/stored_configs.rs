@@ -1,9 +1,9 @@
-//! Warns about dynamic configuration values that Klamm ignores: values that only an earlier release accepted, and keys
-//! that have no effect in Klamm.
+//! Warns about dynamic configuration values that Klamm ignores or caps: values that only an earlier release accepted,
+//! keys that have no effect in Klamm, and overruled values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use config::{BrokerDefaults, stored_without_effect};
+use config::{BrokerDefaults, overruled, stored_without_effect};
 use metadata::control::stored_value_error;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use types::BrokerId;
@@ -18,7 +18,8 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
         }
         // Keys without effect aren't reported for internal topics, because the brokers set those keys themselves.
         let is_own = matches!(resource, ConfigResource::Topic(name) if name.as_str().starts_with("__"));
-        for (key, value) in image.config(resource) {
+        let own = image.config(resource);
+        for (key, value) in own {
             if let Some(reason) = stored_value_error(resource, key, value) {
                 tracing::warn!(
                     resource = %entity(resource),
@@ -30,6 +31,14 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
                 let idle = idle.entry(instead).or_default();
                 idle.keys.insert(key);
                 idle.entities.insert(entity(resource));
+            } else if let Some(reason) = overruled(key, value, |key| own.get(key).map(String::as_str), defaults) {
+                tracing::warn!(
+                    resource = entity(resource),
+                    key,
+                    value,
+                    reason,
+                    "a configuration value doesn't apply as set"
+                );
             }
         }
     }

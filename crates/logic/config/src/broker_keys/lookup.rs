@@ -72,8 +72,7 @@ pub fn broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
 }
 
 /// All broker keys, including Kafka's internal keys and those that only exist as dynamic configuration.
-#[cfg(test)]
-pub(crate) fn all_broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
+pub fn all_broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
     let hidden = internal_keys().chain(security::AUTHORIZER_KEYS);
     broker_keys().chain(hidden).chain(dynamic_keys())
 }

@@ -15,7 +15,5 @@ mod security;
 mod tiered;
 mod transactions;
 
-#[cfg(test)]
-pub(crate) use lookup::all_broker_keys;
-pub use lookup::{BROKER_TABLES, broker_key, broker_keys};
+pub use lookup::{BROKER_TABLES, all_broker_keys, broker_key, broker_keys};
 pub(crate) use lookup::{dynamic_keys, internal_keys, is_plugins, is_removed, nearest_broker_key};

@@ -16,6 +16,7 @@ pub use groups::GroupConfig;
 pub use memory::{MemoryConfig, MemoryShare};
 pub use overrides::GroupLayers;
 pub use restore_choice::{RestoreChoice, RestoreOptions};
+pub(crate) use server_config::{LEADER_SELECTOR, RACK_AWARE_SELECTOR};
 pub use server_config::{
     LogConfig, NetworkConfig, ProcessRoles, QuotaConfig, ReplicationConfig, ServerConfig, SessionConfig,
     TopicCreationConfig, TransactionConfig, refuse_unknown_keys,

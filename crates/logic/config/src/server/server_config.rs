@@ -14,6 +14,7 @@ use super::groups::GroupConfig;
 use super::memory::MemoryConfig;
 use super::share::{ShareConfig, ShareStateConfig};
 use super::streams::StreamsConfig;
+use crate::caveats;
 use crate::defaults::BrokerDefaults;
 use crate::error::{ConfigError, ConfigErrors, Warning};
 use crate::listeners::{Endpoint, Listeners};
@@ -25,9 +26,9 @@ use crate::sources::providers::{NoSources, ProviderSources};
 use crate::{tight_limits, without_effect};
 
 /// The replica selector that prefers the consumer's rack. Klamm supports only this selector and the default one.
-pub(super) const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+pub(crate) const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 /// The default replica selector.
-pub(super) const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";
+pub(crate) const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";
 
 /// `process.roles`. A node has at least one of the two roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -255,6 +256,7 @@ impl ServerConfig {
         let config = Self::read(&mut reader, properties);
         config.check_together(&mut reader);
         reader.warnings.extend(without_effect::warnings(properties));
+        reader.warnings.extend(caveats::warnings(&config.defaults));
         reader.warnings.extend(tight_limits::warnings(properties));
         (config, reader)
     }
@@ -393,26 +395,10 @@ fn read_node_id(reader: &mut Reader<'_>) -> BrokerId {
     BrokerId(reader.int(key))
 }
 
-/// The upper limit of the heartbeat interval.
-///
-/// Each heartbeat response gives the broker a lease: for at most 1 s, the broker may assume that it isn't fenced. With
-/// Kafka's default interval of 2 s, the lease would expire between heartbeats. A leader whose lease has expired may
-/// have been replaced, so it must not answer a consumer with OFFSET_OUT_OF_RANGE.
-const LONGEST_HEARTBEAT: Duration = Duration::from_millis(250);
-
-fn read_sessions(reader: &mut Reader<'_>) -> SessionConfig {
+fn read_sessions(reader: &Reader<'_>) -> SessionConfig {
     let session_timeout = reader.milliseconds("broker.session.timeout.ms");
     let configured = reader.milliseconds("broker.heartbeat.interval.ms");
-    let longest = (session_timeout / 8).clamp(Duration::from_millis(1), LONGEST_HEARTBEAT);
-    if configured > longest
-        && let Some(given) = reader.given("broker.heartbeat.interval.ms")
-    {
-        let message = format!(
-            "{given} ms is too long to detect a dead broker quickly; {} ms is used",
-            longest.as_millis()
-        );
-        reader.doubtful("broker.heartbeat.interval.ms", message);
-    }
+    let longest = caveats::longest_heartbeat(session_timeout);
     SessionConfig {
         heartbeat_interval: configured.clamp(Duration::from_millis(1), longest),
         session_timeout,

@@ -13,7 +13,7 @@ use crate::value;
 const ASSIGNMENT_INTERVAL: &str = "group.share.assignment.interval.ms";
 const DEAD_LETTER_PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 const DEAD_LETTER_AUTO_CREATE: &str = "errors.deadletterqueue.auto.create.topics.enable";
-/// The default of `klamm.share.retry.delay.max.ms`.
+/// The default of `klamm.share.retry.delay.max.ms`. It limits the delay's growth, and never the first delay.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(300);
 
 /// A broker's configuration for all share groups. `Default` is a broker without any settings.
@@ -120,6 +120,7 @@ impl ShareConfig {
         let reset = layers.text("share.auto.offset.reset").and_then(ShareOffsetReset::parse);
         let assignment_interval = layers.milliseconds_of_broker(ASSIGNMENT_INTERVAL);
         let delivery_limit = layers.number("share.delivery.count.limit", bounds);
+        let retry_delay = time("klamm.share.retry.delay.ms", usual.retry_delay);
         ShareGroupSettings {
             session_timeout: time("share.session.timeout.ms", usual.session_timeout),
             heartbeat_interval: time("share.heartbeat.interval.ms", usual.heartbeat_interval),
@@ -138,8 +139,8 @@ impl ShareConfig {
             renew_enabled: layers
                 .boolean("share.renew.acknowledge.enable")
                 .unwrap_or(usual.renew_enabled),
-            retry_delay: time("klamm.share.retry.delay.ms", usual.retry_delay),
-            retry_delay_max: time("klamm.share.retry.delay.max.ms", usual.retry_delay_max),
+            retry_delay,
+            retry_delay_max: time("klamm.share.retry.delay.max.ms", usual.retry_delay_max.max(retry_delay)),
             is_ordered: layers.text("klamm.share.order") == Some("key"),
             handover: layers.milliseconds("klamm.share.order.handover.ms", bounds),
             dead_letters: self.dead_letters(layers),
@@ -323,5 +324,24 @@ mod tests {
         assert_eq!(replicas("offsets.topic.replication.factor=5"), (3, 2));
         let set = "offsets.topic.replication.factor=1\nshare.coordinator.state.topic.replication.factor=3";
         assert_eq!(replicas(set), (3, 2));
+    }
+
+    #[test]
+    fn only_a_limit_that_is_set_shortens_the_first_retry_delay() {
+        let longest = |own: &str| {
+            let properties = Properties::parse(own);
+            let described =
+                crate::describe::describe_group(|key| properties.get(key), &crate::BrokerDefaults::default());
+            let shown = described.into_iter().find(|entry| entry.name.ends_with("delay.max.ms"));
+            let applied = settings("", [own, "", ""]).retry_delay_max;
+            assert_eq!(shown.unwrap().value, Some(applied.as_millis().to_string()));
+            applied.as_secs()
+        };
+        assert_eq!(longest("klamm.share.retry.delay.ms=1000"), 300);
+        assert_eq!(longest("klamm.share.retry.delay.ms=600000"), 600);
+        assert_eq!(
+            longest("klamm.share.retry.delay.ms=600000\nklamm.share.retry.delay.max.ms=60000"),
+            60
+        );
     }
 }

@@ -382,3 +382,34 @@ fn defaults_that_no_group_could_set_refuse_the_start() {
     assert!(errors(short).contains("above group.streams.heartbeat.interval.ms"));
     with("group.share.min.heartbeat.interval.ms=100\ngroup.share.heartbeat.interval.ms=100").unwrap();
 }
+
+/// Kafka 4.4 accepts all of the first list, and none of the second.
+#[test]
+fn javas_spellings_are_read() {
+    for text in ["0.5f", "0.5D", ".5", "+5e-1d", "0x1p-1", "0X.8P0F"] {
+        let (config, _) = with(&format!("log.cleaner.min.cleanable.ratio={text}")).unwrap();
+        let ratio = crate::value::double(config.defaults.get("log.cleaner.min.cleanable.ratio").unwrap());
+        assert_eq!(ratio, Ok(0.5), "{text}");
+    }
+    for text in ["f", "0.5ff", "0.5 f", "0,5", "0x1", "0xp1", "00x1p-1"] {
+        assert!(
+            errors(&format!("log.cleaner.min.cleanable.ratio={text}")).contains("a decimal number"),
+            "{text}"
+        );
+    }
+    let broker = crate::BrokerDefaults::default();
+    let own = [
+        ("min.cleanable.dirty.ratio", "0.25f"),
+        ("leader.replication.throttled.replicas", "0:1,"),
+    ];
+    let described = crate::describe::describe_topic(own, 1, |key| own.iter().any(|(name, _)| *name == key), &broker);
+    let values = Vec::from_iter(described.iter().map(|entry| entry.value.as_deref().unwrap()));
+    assert_eq!(values, ["0:1,", "0.25"]);
+}
+
+#[test]
+fn the_protocol_map_may_end_in_a_comma_and_its_last_entry_counts() {
+    let map = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,PLAINTEXT:SSL,controller:plaintext, ";
+    let config = ServerConfig::without_security(&Properties::parse(&format!("{PASTED}{map}"))).unwrap();
+    assert_eq!(config.listeners.broker[0].protocol, crate::SecurityProtocol::Ssl);
+}

@@ -1,19 +1,11 @@
 //! Finds configuration values that contradict each other, or that ask for a feature which Klamm doesn't have.
 
 use super::groups::PROTOCOLS;
-use super::server_config::{LEADER_SELECTOR, RACK_AWARE_SELECTOR, ServerConfig};
+use super::server_config::ServerConfig;
 use crate::group_keys::{bounds_of, broker_key_of, check_bounds, group_keys};
 use crate::nearest::nearest;
 use crate::reader::Reader;
 use crate::without_effect::OF_ONE_LISTENER;
-
-/// Groups of keys for the same setting. In each group, the first key that is set takes effect, as in Kafka.
-const SYNONYMS: &[&[&str]] = &[
-    &["log.dirs", "log.dir"],
-    &["log.retention.ms", "log.retention.minutes", "log.retention.hours"],
-    &["log.roll.ms", "log.roll.hours"],
-    &["log.roll.jitter.ms", "log.roll.jitter.hours"],
-];
 
 /// Each cleaner thread's share of `log.cleaner.dedupe.buffer.size` must be larger than this, as in Kafka.
 const DEDUPE_BYTES_PER_THREAD: i64 = 1 << 20;
@@ -43,7 +35,6 @@ impl ServerConfig {
         self.check_voter_port(reader);
         self.warn(reader);
         self.warn_of_other_listeners(reader);
-        warn_of_overruled(reader);
         self.check_directory_is_chosen(reader);
         let (least, replicas) = (
             reader.int("min.insync.replicas"),
@@ -150,12 +141,6 @@ impl ServerConfig {
     }
 
     fn warn(&self, reader: &mut Reader<'_>) {
-        let selector = reader.given("replica.selector.class");
-        if let Some(value) = selector.filter(|value| ![RACK_AWARE_SELECTOR, LEADER_SELECTOR].contains(&value.trim())) {
-            let message =
-                format!("{value} can't be loaded, so consumers fetch from leaders; use {RACK_AWARE_SELECTOR}");
-            reader.doubtful("replica.selector.class", message);
-        }
         for key in ["klamm.broker.mode", "klamm.broker.remove", "klamm.broker.replacement"] {
             if reader.given(key).is_some() {
                 let message = "it has no effect in a file: run `klamm cluster maintenance`, `drain` or `replace`";
@@ -173,21 +158,6 @@ impl ServerConfig {
                  name that clients and the other brokers can resolve"
             );
             reader.doubtful("advertised.listeners", message);
-        }
-    }
-}
-
-/// Warns of keys that have no effect because another key for the same setting takes precedence.
-fn warn_of_overruled(reader: &mut Reader<'_>) {
-    for synonyms in SYNONYMS {
-        let mut given = synonyms.iter().filter(|key| reader.given(key).is_some());
-        let Some(counts) = given.next() else { continue };
-        let overruled: Vec<&str> = given.copied().collect();
-        for key in overruled {
-            reader.doubtful(
-                key,
-                format!("it has no effect, because {counts} is set: leave one of them out"),
-            );
         }
     }
 }

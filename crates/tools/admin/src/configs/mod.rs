@@ -7,5 +7,6 @@ mod resource;
 pub use loss::{affects_records, inherited, loss};
 pub use requests::{
     ConfigChange, ConfigEntry, ConfigOperation, ConfigSynonym, alter_configs, config_resources, describe_each,
+    own_caveats,
 };
 pub use resource::{ConfigResource, ResourceType};

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use serde::Serialize;
+use wire::CAVEAT_TAG;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::DescribeConfigsResourceResult;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -14,6 +15,7 @@ use super::resource::{ConfigResource, ResourceType};
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 use crate::message_fields::str_bytes;
+use crate::printable::printable;
 
 /// The maximum number of resources in one DescribeConfigs request. Each resource adds a few kilobytes to the response.
 const RESOURCES_AT_ONCE: usize = 500;
@@ -37,6 +39,9 @@ pub struct ConfigEntry {
     pub sensitive: bool,
     /// The configuration's values from all sources, in order of precedence.
     pub synonyms: Vec<ConfigSynonym>,
+    /// Why the value doesn't apply as it is shown. Only Klamm's brokers say that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub caveat: Option<String>,
 }
 
 /// The value of a configuration from one source. This value takes effect if all values with higher precedence are
@@ -67,7 +72,14 @@ impl ConfigEntry {
             read_only: found.read_only,
             sensitive: found.is_sensitive,
             synonyms: synonyms.collect(),
+            caveat: (found.unknown_tagged_fields.get(&CAVEAT_TAG)).map(|it| String::from_utf8_lossy(it).into_owned()),
         }
+    }
+
+    /// The caveat as one line that names the setting.
+    pub fn warning(&self) -> Option<String> {
+        let line = format!("{}: {}", self.key, self.caveat.as_ref()?);
+        Some(printable(&line).into_owned())
     }
 
     /// Whether the value is the default.
@@ -107,7 +119,8 @@ pub async fn describe_each(brokers: &mut Brokers, resources: &[ConfigResource]) 
             });
             let request = DescribeConfigsRequest::default()
                 .with_resources(asked.collect())
-                .with_include_synonyms(true);
+                .with_include_synonyms(true)
+                .with_unknown_tagged_field(CAVEAT_TAG, Vec::new().into());
             let response = match part.first().and_then(ConfigResource::broker) {
                 Some(broker) => brokers.call(broker, &request).await?,
                 None => brokers.call_any(&request).await?,
@@ -127,6 +140,15 @@ pub async fn describe_each(brokers: &mut Brokers, resources: &[ConfigResource]) 
         .iter()
         .map(|resource| described.remove(resource).unwrap_or_default())
         .collect())
+}
+
+/// The warnings about a resource's own values that don't apply as they are set. There are none for a user who may change
+/// the values, but not read them.
+pub async fn own_caveats(brokers: &mut Brokers, resource: &ConfigResource) -> Vec<String> {
+    let described = describe_each(brokers, std::slice::from_ref(resource)).await;
+    let entries = described.iter().flatten().flatten();
+    let own = entries.filter(|entry| entry.source == resource.own_source());
+    own.filter_map(ConfigEntry::warning).collect()
 }
 
 /// An operation on a configuration, with Kafka's number for it.

@@ -85,6 +85,7 @@ impl Queue {
             settings => settings?,
         };
         let mut problems = Vec::from_iter(settings.dead_letter_fault(brokers, listed.coordinator).await);
+        problems.extend(settings.caveats.iter().cloned());
         for (place, partition) in &mut partitions {
             (partition.topic, partition.partition) = place.clone();
             partition.end = ends.get(place).and_then(|found| found.ok().flatten());

@@ -37,6 +37,9 @@ pub struct QueueSettings {
     pub dead_letter_topic: Option<String>,
     /// Whether the records of each key are delivered one at a time, in order.
     pub ordered: Option<bool>,
+    /// A line for each setting that doesn't apply as it is set.
+    #[serde(skip)]
+    pub caveats: Vec<String>,
 }
 
 impl QueueSettings {
@@ -50,9 +53,11 @@ impl QueueSettings {
                 .iter()
                 .any(|it| it.key == DELIVERY_LIMIT && it.source == "DEFAULT_CONFIG"),
             window: value(&entries, "share.partition.max.record.locks"),
-            retry_delay_ms: value(&entries, "klamm.share.retry.delay.ms"),
+            retry_delay_ms: value(&entries, "klamm.share.retry.delay.ms")
+                .min(value(&entries, "klamm.share.retry.delay.max.ms")),
             dead_letter_topic: value(&entries, DEAD_LETTER_TOPIC).filter(|name: &String| !name.is_empty()),
             ordered: value(&entries, "klamm.share.order").map(|order: String| order == "key"),
+            caveats: entries.iter().filter_map(ConfigEntry::warning).collect(),
         })
     }
 

@@ -6,6 +6,7 @@ use admin::brokers::Brokers;
 use admin::configs::{ConfigEntry, ConfigResource, ResourceType, config_resources, describe_each};
 use admin::connection::Connection;
 use admin::groups::listed_groups;
+use admin::printable::printable;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
@@ -117,7 +118,14 @@ fn render(described: &[DescribedResource]) -> String {
     if rows.is_empty() {
         return "no configurations of their own; --all also shows defaults".to_owned();
     }
-    table(&["type", "name", "key", "value", "source", "read only"], rows)
+    let mut lines = vec![table(&["type", "name", "key", "value", "source", "read only"], rows)];
+    for resource in described {
+        let (kind, name) = (resource.kind, printable(&resource.name));
+        let name = if name.is_empty() { "(all)" } else { &name };
+        let warnings = resource.configs.iter().filter_map(ConfigEntry::warning);
+        lines.extend(warnings.map(|warning| format!("{kind} {name}, {warning}")));
+    }
+    lines.join("\n")
 }
 
 #[cfg(test)]
@@ -133,6 +141,7 @@ mod tests {
             read_only: false,
             sensitive: true,
             synonyms: Vec::new(),
+            caveat: None,
         };
         let described = DescribedResource {
             kind: "broker",

@@ -1,10 +1,11 @@
-//! Changes settings, and warns if that deletes records. It doesn't ask, because scripts also run on terminals.
+//! Changes settings, and warns if that deletes records or doesn't apply. It doesn't ask, because scripts also run on
+//! terminals.
 
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
-use admin::configs::{ConfigChange, ConfigResource, affects_records, alter_configs, describe_each, loss};
+use admin::configs::{ConfigChange, ConfigResource, affects_records, alter_configs, describe_each, loss, own_caveats};
 use anyhow::Result;
-use terminal::output::note;
+use terminal::output::{note, warn};
 
 /// `revert` is the running command without its changes.
 pub(crate) async fn alter_and_warn(
@@ -30,7 +31,10 @@ pub(crate) async fn alter_and_warn(
     }
     let own_source = resource.own_source();
     let loss = loss(before.as_deref().unwrap_or_default(), &changes, own_source);
-    alter_configs(brokers, &[(resource, changes)], dry_run).await?;
+    alter_configs(brokers, &[(resource.clone(), changes)], dry_run).await?;
+    if !dry_run {
+        warn(own_caveats(brokers, &resource).await);
+    }
     let Some(loss) = loss else { return Ok(()) };
     note(&format!("warning: {loss}"));
     if let Some(before) = before.filter(|_| !dry_run) {

@@ -1,5 +1,7 @@
 //! `klamm topic create`.
 
+use admin::brokers::Brokers;
+use admin::configs::{ConfigResource, ResourceType, own_caveats};
 use admin::error_advice::refusal;
 use admin::message_fields::topic_id_text;
 use admin::topics::creatable_topic;
@@ -8,7 +10,7 @@ use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
 use terminal::connection_options::ConnectionArgs;
-use terminal::output::{Output, table};
+use terminal::output::{Output, table, warn};
 use terminal::pair::parse_config;
 use types::ErrorCode;
 use wire::messages::CreateTopicsRequest;
@@ -80,6 +82,11 @@ impl CreateArgs {
                 replication_factor: Some(topic.replication_factor).filter(|count| *count > 0),
                 created: !self.dry_run,
             });
+        }
+        if let Some(first) = results.iter().find(|it| it.created && !self.configs.is_empty())
+            && let Ok(mut brokers) = Brokers::reach(&self.connection).await
+        {
+            warn(own_caveats(&mut brokers, &ConfigResource::new(ResourceType::Topic, &first.topic)).await);
         }
         if !results.is_empty() {
             self.output.write(&results, |results| render(results))?;

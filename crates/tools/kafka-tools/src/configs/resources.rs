@@ -10,7 +10,7 @@ use admin::connection::Connection;
 use admin::groups::listed_groups;
 use admin::printable::printable;
 use anyhow::Result;
-use terminal::output::write_line;
+use terminal::output::{warn, write_line};
 use wire::messages::MetadataResponse;
 
 use super::entities::Entities;
@@ -72,6 +72,7 @@ pub(super) async fn describe(
         for config in configs {
             if all || config.source == resource.own_source() {
                 write_line(&printable(&line(&config)))?;
+                warn(config.warning());
             }
         }
     }
@@ -116,7 +117,9 @@ pub(super) async fn alter(
     let added = added.iter().map(|(key, value)| ConfigChange::set(key, value));
     let changes = deleted.chain(added).collect();
     let resource = ConfigResource::new(resource_type, name);
-    alter_configs(&mut brokers, &[(resource, changes)], false).await
+    alter_configs(&mut brokers, &[(resource.clone(), changes)], false).await?;
+    warn(admin::configs::own_caveats(&mut brokers, &resource).await);
+    Ok(())
 }
 
 #[cfg(test)]
@@ -138,6 +141,7 @@ mod tests {
             read_only: false,
             sensitive: false,
             synonyms: vec![synonym("DYNAMIC_TOPIC_CONFIG", "1"), synonym("DEFAULT_CONFIG", "2")],
+            caveat: None,
         };
         assert_eq!(
             line(&config),

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use access::Operation;
 use config::client_metrics::DEFAULT_INTERVAL_MS;
 use config::describe::{describe_broker, describe_cluster_default, describe_group, describe_topic};
-use config::{ConfigEntry, ConfigSource, ConfigType};
+use config::{ConfigEntry, ConfigSource, ConfigType, caveat};
 use metadata::proto::ConfigResourceType;
 use metadata::{ConfigMap, ConfigResource, MetadataImage};
 use types::{BrokerId, ErrorCode, TopicName};
+use wire::CAVEAT_TAG;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
@@ -31,11 +32,12 @@ const KEYS_PER_RESOURCE: usize = 50;
 const BROKER_GROUPS: usize = 10_000;
 const CONTROLLER_GROUPS: usize = 400;
 
-/// Whether the client requested each key's synonyms and documentation.
+/// Whether the client requested each key's synonyms, documentation and caveat.
 #[derive(Debug, Clone, Copy)]
 struct Detail {
     synonyms: bool,
     documentation: bool,
+    caveats: bool,
 }
 
 pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
@@ -45,6 +47,7 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
     let detail = Detail {
         synonyms: body.include_synonyms,
         documentation: body.include_documentation,
+        caveats: body.unknown_tagged_fields.contains_key(&CAVEAT_TAG),
     };
     // Only a large request pays for counting the topics.
     let (mut key_count, limit) = (0, LazyCell::new(|| keys_max(&node)));
@@ -115,32 +118,35 @@ fn describe(
                 format!("Unsupported resource type {kind} or resource name '{name}'."),
             )
         })?;
+    let (broker, set) = (node.configs(&image), image.config(&wanted));
+    let own = |key: &str| set.get(key).map(String::as_str);
     let entries = match &wanted {
         ConfigResource::Topic(topic) => {
             check_topic(&image, topic)?;
             let partitions = image.topic(topic.as_str()).into_iter().flat_map(|it| &it.partitions);
             let replicas = partitions.map(|it| it.replication_factor()).max().unwrap_or(1);
-            describe_topic(image.topic_config(topic), replicas, is_wanted, &node.configs(&image))
+            describe_topic(image.topic_config(topic), replicas, is_wanted, &broker)
         }
-        ConfigResource::DefaultBroker => describe_cluster_default(&node.configs(&image)),
+        ConfigResource::DefaultBroker => describe_cluster_default(&broker),
         ConfigResource::Broker(id) => {
             check_broker(node.shared.local, *id)?;
-            describe_broker(&node.configs(&image))
+            describe_broker(&broker)
         }
         ConfigResource::Group(group) if group.is_empty() => {
             return Err(ApiError::new(ErrorCode::InvalidRequest, "Group name must not be empty"));
         }
-        ConfigResource::Group(_) => {
-            let own = image.config(&wanted);
-            describe_group(|key| own.get(key).map(String::as_str), &node.configs(&image))
-        }
+        ConfigResource::Group(_) => describe_group(own, &broker),
         ConfigResource::ClientMetrics(name) if name.is_empty() => {
             let message = "Client metrics subscription name must not be empty";
             return Err(ApiError::new(ErrorCode::InvalidRequest, message));
         }
-        ConfigResource::ClientMetrics(_) => return Ok(subscription_entries(image.config(&wanted), detail)),
+        ConfigResource::ClientMetrics(_) => return Ok(subscription_entries(set, detail)),
     };
-    Ok(entries.iter().map(|entry| to_response(entry, detail)).collect())
+    let described = entries.iter().map(|entry| {
+        let caveat = (detail.caveats || detail.documentation).then(|| caveat(entry, own, &broker));
+        to_response(entry, caveat.flatten(), detail)
+    });
+    Ok(described.collect())
 }
 
 fn check_topic(image: &MetadataImage, topic: &TopicName) -> Result<(), ApiError> {
@@ -162,7 +168,12 @@ fn check_broker(local: BrokerId, asked: BrokerId) -> Result<(), ApiError> {
     Err(ApiError::new(ErrorCode::InvalidRequest, message))
 }
 
-fn to_response(entry: &ConfigEntry, detail: Detail) -> DescribeConfigsResourceResult {
+fn to_response(entry: &ConfigEntry, caveat: Option<String>, detail: Detail) -> DescribeConfigsResourceResult {
+    let documentation = detail.documentation.then(|| match &caveat {
+        Some(caveat) => text(&format!("{} For this value: {caveat}.", entry.documentation)),
+        None => text(entry.documentation),
+    });
+    let tag = caveat.filter(|_| detail.caveats).map(|it| (CAVEAT_TAG, it.into()));
     let synonyms = entry.synonyms.iter().filter(|_| detail.synonyms).map(|synonym| {
         DescribeConfigsSynonym::default()
             .with_name(text(&synonym.name))
@@ -177,7 +188,8 @@ fn to_response(entry: &ConfigEntry, detail: Detail) -> DescribeConfigsResourceRe
         .with_is_sensitive(entry.sensitive)
         .with_synonyms(synonyms.collect())
         .with_config_type(entry.kind.wire_code())
-        .with_documentation(detail.documentation.then(|| text(entry.documentation)))
+        .with_documentation(documentation)
+        .with_unknown_tagged_fields(tag.into_iter().collect())
 }
 
 /// The configuration of a client metrics subscription. If it doesn't exist, every key has its default value.

@@ -6,14 +6,13 @@
 
 use std::collections::HashMap;
 
+use config::FETCHERS_MAX;
 use types::{BrokerId, TopicIdPartition};
 
 use crate::internal_topics::is_internal;
 
 /// Without a setting, a broker has one fetcher for this many cores.
 const CORES_PER_FETCHER: usize = 4;
-/// Each fetcher may hold 16 MiB of a leader's memory for each log directory.
-const FETCHERS_MAX: usize = 16;
 /// The limit for all leaders together. In a large cluster, the number of leaders spreads the work.
 const ALL_FETCHERS_MAX: usize = 128;
 /// The fetcher of the coordinators' topics.

@@ -7,6 +7,7 @@ use admin::configs::{ConfigEntry, ConfigResource, ResourceType, describe_each};
 use maud::{Markup, html};
 
 use crate::pages::at_hand::at_hand;
+use crate::pages::caveat::caveat;
 use crate::problem::Problem;
 use crate::sampler::Snapshot;
 use crate::ui::{self, Card, Column, Table, format};
@@ -58,6 +59,7 @@ fn table(at: &Url, entries: &[ConfigEntry]) -> Markup {
                 @if entry.sensitive { span.muted { "hidden" } }
                 @else if value.is_empty() { span.muted { "–" } }
                 @else { span.mono title=(value) { (value) } }
+                (caveat(entry))
             },
             html! { span.muted[entry.is_default()] title=(entry.source) { (source(entry)) } },
         ]

@@ -9,6 +9,7 @@ use maud::{Markup, Render as _, html};
 
 use super::config_value::readable;
 use crate::pages::at_hand::at_hand;
+use crate::pages::caveat::caveat;
 use crate::problem::{Answer, Problem};
 use crate::ui::{self, Card, Column, Icon, Page, Table, Tone, form, format};
 use crate::visit::Visit;
@@ -98,6 +99,7 @@ fn cells(visit: &Visit, topic: &str, entry: &ConfigEntry) -> [Markup; 5] {
         html! {
             @if entry.sensitive { span.muted { "hidden" } }
             @else { (value(&entry.key, entry.value.as_deref())) }
+            (caveat(entry))
         },
         html! {
             @match source {
@@ -144,6 +146,7 @@ pub(super) mod tests {
             read_only: false,
             sensitive: false,
             synonyms: Vec::new(),
+            caveat: None,
         }
     }
 
