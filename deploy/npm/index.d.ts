@@ -41,8 +41,12 @@ export class Cluster {
   readonly clientConfig: Record<string, string>;
   /** The same for KafkaJS. */
   readonly kafkaJsConfig: KafkaJsConfig;
-  /** Creates a topic, and waits until all running nodes know it. */
-  createTopic(topic: string, partitions: number): Promise<void>;
+  /** The address and the security settings for `SchemaRegistryClient` of `@confluentinc/schemaregistry`. */
+  readonly schemaRegistryConfig: { baseURLs: string[] };
+  /** The same for `SchemaRegistry` of `@kafkajs/confluent-schema-registry`. */
+  readonly kafkaJsRegistryConfig: { host: string };
+  /** Creates a topic with the settings in `config`, and waits until all running nodes know it. */
+  createTopic(topic: string, partitions: number, config?: Record<string, string | number | boolean>): Promise<void>;
   /** The node that leads a partition. During a failover, waits for the new leader. */
   leader(topic: string, partition: number): Promise<number>;
   /** Kills a node, like a crash. It stays down and keeps its data. Nodes are numbered from 1. */

@@ -1,5 +1,6 @@
 // Runs `klamm dev` for a test suite. index.d.ts documents the interface.
 const { readFileSync } = require('node:fs');
+const { Agent } = require('node:https');
 const { binary } = require('./binary.js');
 const { DevProcess } = require('./dev-process.js');
 
@@ -23,6 +24,14 @@ class Cluster {
       sasl: { mechanism: config['sasl.mechanism'].toLowerCase(), username: config['sasl.username'], password: config['sasl.password'] },
     };
     this.kafkaJsConfig = { brokers: this.brokers, ...security };
+    const userInfo = greeting['registry.basic.auth.user.info'];
+    const agent = userInfo && new Agent({ ca: readFileSync(greeting['registry.ssl.ca.location']) });
+    const [username, password] = userInfo?.split(':') ?? [];
+    this.schemaRegistryConfig = {
+      baseURLs: [this.schemaRegistryUrl],
+      ...(agent && { basicAuthCredentials: { credentialsSource: 'USER_INFO', userInfo }, createAxiosDefaults: { httpsAgent: agent } }),
+    };
+    this.kafkaJsRegistryConfig = { host: this.schemaRegistryUrl, ...(agent && { auth: { username, password }, agent }) };
   }
 
   /** @param {import('./index.js').ClusterOptions} options */
@@ -41,9 +50,10 @@ class Cluster {
     return cluster;
   }
 
-  /** @param {string} topic @param {number} partitions */
-  async createTopic(topic, partitions) {
-    await this.#dev.ask(`create ${topic} ${partitions}`);
+  /** @param {string} topic @param {number} partitions @param {Record<string, string | number | boolean>} config */
+  async createTopic(topic, partitions, config = {}) {
+    const settings = Object.entries(config).map(([key, value]) => `${key}=${value}`);
+    await this.#dev.ask(['create', topic, partitions, ...settings].join(' '));
   }
 
   /** @param {string} topic @param {number} partition */

@@ -17,12 +17,16 @@ __all__ = ["BINARY", "Cluster", "ClusterError"]
 BINARY = Path(__file__).resolve().parent / "bin" / "klamm"
 
 
+def _setting(key: str, value: str | float | bool) -> str:
+    return f"{key}={str(value).lower() if isinstance(value, bool) else value}"
+
+
 class Cluster:
     """Nodes on free ports with temporary data. They also stop if this process is killed.
 
     `config` has keys of server.properties for all nodes. `timeout` limits the start, each command and the stop, in seconds.
     `schema_registry=False` starts no schema registry. `topics` has the number of partitions of each topic to create.
-    `secure=True` demands TLS and SCRAM, for which `client_config` has the settings.
+    `secure=True` demands TLS and SCRAM, for which `client_config` and `schema_registry_config` have the settings.
     """
 
     def __init__(
@@ -41,7 +45,7 @@ class Cluster:
         self._topics = dict(topics or {})
         self._has_registry = schema_registry
         for key, value in (config or {}).items():
-            self._options.append(f"--override={key}={str(value).lower() if isinstance(value, bool) else value}")
+            self._options.append(f"--override={_setting(key, value)}")
         self._timeout = timeout
         self._dev: DevProcess | None = None
 
@@ -53,8 +57,7 @@ class Cluster:
     @property
     def client_config(self) -> dict[str, Any]:
         """The addresses and the security settings for confluent-kafka, as a new dictionary."""
-        prefix = "librdkafka."
-        return {key.removeprefix(prefix): value for key, value in self._running().greeting.items() if key.startswith(prefix)}
+        return self._settings("librdkafka.")
 
     @property
     def metrics_url(self) -> str:
@@ -67,6 +70,11 @@ class Cluster:
         if not self._has_registry:
             raise ClusterError("the cluster was created with schema_registry=False")
         return self._running().greeting["schema.registry.url"]
+
+    @property
+    def schema_registry_config(self) -> dict[str, Any]:
+        """The address and the security settings for confluent-kafka's `SchemaRegistryClient`, as a new dictionary."""
+        return {**self._settings("registry."), "url": self.schema_registry_url}
 
     def start(self) -> Cluster:
         """Returns when all nodes serve clients."""
@@ -81,9 +89,10 @@ class Cluster:
             raise
         return self
 
-    def create_topic(self, topic: str, partitions: int) -> None:
-        """Creates a topic, and waits until all running nodes know it."""
-        self._running().ask(f"create {topic} {partitions}")
+    def create_topic(self, topic: str, partitions: int, config: Mapping[str, str | float | bool] | None = None) -> None:
+        """Creates a topic with the settings in `config`, and waits until all running nodes know it."""
+        settings = " ".join(_setting(key, value) for key, value in (config or {}).items())
+        self._running().ask(f"create {topic} {partitions} {settings}")
 
     def leader(self, topic: str, partition: int) -> int:
         """The node that leads a partition. During a failover, waits for the new leader."""
@@ -116,6 +125,9 @@ class Cluster:
 
     def __exit__(self, *_exception: object) -> None:
         self.stop()
+
+    def _settings(self, prefix: str) -> dict[str, Any]:
+        return {key.removeprefix(prefix): value for key, value in self._running().greeting.items() if key.startswith(prefix)}
 
     def _running(self) -> DevProcess:
         if not self._dev:

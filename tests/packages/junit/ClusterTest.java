@@ -58,6 +58,7 @@ class ClusterTest {
             cluster.kill(leader);
             cluster.restart(leader);
             assertEquals("SASL_SSL", cluster.getClientConfig().get("security.protocol"));
+            assertTrue(cluster.getSchemaRegistryConfig().get("basic.auth.user.info").toString().startsWith("admin:"));
             try (var producer = new KafkaProducer<>(cluster.getClientConfig(), new StringSerializer(), new StringSerializer())) {
                 producer.send(new ProducerRecord<>("orders", "hello")).get();
             }
@@ -68,6 +69,7 @@ class ClusterTest {
     void errorsGiveTheirReason() {
         assertEquals("there is no node 4", assertThrows(IllegalStateException.class, () -> CLUSTER.kill(4)).getMessage());
         assertThrows(IllegalArgumentException.class, () -> CLUSTER.createTopic("a 1\nkill", 1));
+        assertThrows(IllegalStateException.class, () -> CLUSTER.createTopic("a", 1, Map.of("cleanup.policy", "shred")));
         assertThrows(IllegalStateException.class, new KlammCluster().withNodes(1).withTopic("a/b", 1)::start);
         var error = assertThrows(IllegalStateException.class, new KlammCluster().withNodes(1).withConfig("num.partitions", "many")::start);
         assertTrue(error.getMessage().matches("(?s).*its log.*num.partitions.*"), error.getMessage());

@@ -1,6 +1,9 @@
 """Tests the installed wheel with pytest and a real client."""
 
+import base64
 import contextlib
+import ssl
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -20,13 +23,21 @@ def test_a_record_survives_a_paused_leader_of_a_secure_cluster(klamm_cluster: Cl
     klamm_cluster.resume(leader)
     consume(klamm_cluster.client_config)
 
+    registry = klamm_cluster.schema_registry_config
+    login = base64.b64encode(registry["basic.auth.user.info"].encode()).decode()
+    request = urllib.request.Request(f"{registry['url']}/subjects", headers={"Authorization": f"Basic {login}"})
+    with urllib.request.urlopen(request, context=ssl.create_default_context(cafile=registry["ssl.ca.location"])) as subjects:
+        assert subjects.read() == b"[]"
+
 
 def test_the_cluster_outlives_a_refused_command(klamm_cluster: Cluster) -> None:
     with pytest.raises(ClusterError, match="no node 4"):
         klamm_cluster.kill(4)
     with pytest.raises(ClusterError, match="line break"):
         klamm_cluster.create_topic("a 1\nkill", 1)
-    klamm_cluster.create_topic("orders", 1)
+    with pytest.raises(ClusterError, match="invalid value shred"):
+        klamm_cluster.create_topic("orders", 1, {"cleanup.policy": "shred"})
+    klamm_cluster.create_topic("orders", 1, {"cleanup.policy": "compact", "unclean.leader.election.enable": False})
 
 
 def test_a_wrong_topic_fails_the_start() -> None:

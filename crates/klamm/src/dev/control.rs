@@ -14,8 +14,7 @@ use super::operations::Operations;
 
 /// With more unanswered commands, the input isn't read until one is answered.
 const WAITING_MAX: usize = 64;
-const COMMANDS: &str =
-    "create TOPIC PARTITIONS, leader TOPIC PARTITION, kill NODE, restart NODE, pause NODE and resume NODE";
+const COMMANDS: &str = "create TOPIC PARTITIONS [KEY=VALUE...], leader TOPIC PARTITION, kill NODE, restart NODE, pause NODE and resume NODE";
 
 /// Reads the commands in a thread, so that the end of the input also interrupts a command that waits.
 pub(super) fn listen(stop: StopSignal) -> io::Result<Receiver<String>> {
@@ -33,7 +32,7 @@ pub(super) fn listen(stop: StopSignal) -> io::Result<Receiver<String>> {
     Ok(commands)
 }
 
-/// Completes the greeting with the settings for both families of clients.
+/// Completes the greeting with the settings for both families of clients, and for those of the schema registry.
 pub(super) fn greet(out: &mut impl Write, bootstrap: &str, security: Option<&LocalSecurity>) -> Result<()> {
     writeln!(out, "librdkafka.bootstrap.servers={bootstrap}")?;
     if let Some(security) = security {
@@ -43,6 +42,8 @@ pub(super) fn greet(out: &mut impl Write, bootstrap: &str, security: Option<&Loc
         writeln!(out, "librdkafka.sasl.mechanism={MECHANISM}")?;
         writeln!(out, "librdkafka.sasl.username={ADMIN}")?;
         writeln!(out, "librdkafka.sasl.password={}", password.trim())?;
+        writeln!(out, "registry.basic.auth.user.info={ADMIN}:{}", password.trim())?;
+        writeln!(out, "registry.ssl.ca.location={}", security.authority().display())?;
         for (key, value) in read_properties(&security.client_properties(ADMIN))?.iter() {
             writeln!(out, "java.{key}={value}")?;
         }
@@ -65,7 +66,13 @@ pub(super) fn answer(command: &str, operations: &mut Operations<'_>) {
 fn run(command: &str, operations: &mut Operations<'_>) -> Result<String> {
     let number = |word: &str| word.parse::<i32>().with_context(|| format!("{word:?} isn't a number"));
     match command.split_whitespace().collect::<Vec<_>>()[..] {
-        ["create", topic, partitions] => operations.create(topic, number(partitions)?)?,
+        ["create", topic, partitions, ref settings @ ..] => {
+            let configs = settings.iter().map(|word| {
+                word.split_once('=')
+                    .with_context(|| format!("{word:?} isn't KEY=VALUE. A topic's name and settings can't have blanks"))
+            });
+            operations.create(topic, number(partitions)?, &configs.collect::<Result<Vec<_>>>()?)?;
+        }
         ["leader", topic, partition] => {
             return Ok(format!("leader={}\n", operations.leader(topic, number(partition)?)?));
         }

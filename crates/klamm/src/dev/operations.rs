@@ -34,10 +34,10 @@ pub(super) struct Operations<'a> {
 }
 
 impl Operations<'_> {
-    pub(super) fn create(&mut self, topic: &str, partitions: i32) -> Result<()> {
+    pub(super) fn create(&mut self, topic: &str, partitions: i32, configs: &[(&str, &str)]) -> Result<()> {
         self.ensure_quorum()?;
         let connection = self.connections().pop().context("no node is active")?;
-        self.ask(create_topic(&connection, topic, partitions))?;
+        self.ask(create_topic(&connection, topic, partitions, configs))?;
         self.wait_for(|this| this.views(&[topic.to_owned()]).map(drop))
     }
 

@@ -36,9 +36,19 @@ pub fn creatable_topic<'a>(
 }
 
 /// Creates a topic with the cluster's default replication factor and configuration.
-pub async fn create_topic(connection: &Connection, name: &str, partitions: i32) -> Result<()> {
+pub async fn create_topic(
+    connection: &Connection,
+    name: &str,
+    partitions: i32,
+    configs: &[(&str, &str)],
+) -> Result<()> {
     let request = CreateTopicsRequest::default()
-        .with_topics(vec![creatable_topic(name, Some(partitions), None, [])])
+        .with_topics(vec![creatable_topic(
+            name,
+            Some(partitions),
+            None,
+            configs.iter().copied(),
+        )])
         .with_timeout_ms(connection.timeout_ms());
     let what = format!("creating topic {name}");
     for result in connection.call(&request).await?.topics {

@@ -99,6 +99,18 @@ public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, 
         return address("schema.registry.url");
     }
 
+    /** The address and the security settings of the schema registry for Confluent's serializers, as a new map. */
+    public Map<String, Object> getSchemaRegistryConfig() {
+        Map<String, Object> settings = new LinkedHashMap<>(Map.of("schema.registry.url", getSchemaRegistryUrl()));
+        if (isSecure) {
+            settings.put("basic.auth.credentials.source", "USER_INFO");
+            settings.put("basic.auth.user.info", address("registry.basic.auth.user.info"));
+            settings.put("schema.registry.ssl.truststore.type", "PEM");
+            settings.put("schema.registry.ssl.truststore.location", address("registry.ssl.ca.location"));
+        }
+        return settings;
+    }
+
     /** Returns when all nodes serve clients. JUnit calls this for a registered extension. */
     public synchronized KlammCluster start() {
         if (dev != null) {
@@ -122,7 +134,14 @@ public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, 
 
     /** Creates a topic, and waits until all running nodes know it. */
     public void createTopic(String topic, int partitions) {
-        running().ask("create " + topic + " " + partitions);
+        createTopic(topic, partitions, Map.of());
+    }
+
+    /** The same with settings of the topic, such as cleanup.policy. */
+    public void createTopic(String topic, int partitions, Map<String, ?> settings) {
+        StringBuilder command = new StringBuilder("create " + topic + " " + partitions);
+        settings.forEach((key, value) -> command.append(" " + key + "=" + value));
+        running().ask(command.toString());
     }
 
     /** The node that leads a partition. During a failover, waits for the new leader. */

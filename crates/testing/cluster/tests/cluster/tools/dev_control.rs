@@ -102,12 +102,18 @@ fn a_record_survives_each_fault() {
 #[test]
 fn a_wrong_command_gets_its_reason() {
     let mut dev = Dev::start(&["--nodes=1"]);
-    dev.run("create orders 1");
+    dev.run("create orders 1 cleanup.policy=compact preallocate=true");
+    let described = dev.klamm("config describe topic orders");
+    for said in ["cleanup.policy  compact", "topic orders, preallocate: it has no effect"] {
+        assert!(described.contains(said), "{described}");
+    }
     for (command, reason) in [
         ("", "The commands are"),
         ("kill one", "isn't a number"),
         ("kill 2", "no node 2"),
         ("create orders 1", "exists"),
+        ("create others 1 compact", "KEY=VALUE"),
+        ("create others 1 retention=1", "configuration.md"),
         ("leader others 0", "others"),
         ("leader orders 1", "no partition 1"),
     ] {
