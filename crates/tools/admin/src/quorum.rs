@@ -1,4 +1,4 @@
-//! The metadata quorum, from DescribeQuorum.
+//! The metadata quorum, from DescribeQuorum, and the changes of its voters (KIP-853).
 
 use std::collections::BTreeMap;
 
@@ -6,11 +6,12 @@ use anyhow::{Result, anyhow, bail};
 use metadata::StopVoter;
 use metadata::record::CLUSTER_METADATA_TOPIC;
 use serde::Serialize;
-use types::{BrokerId, DirectoryId};
+use types::{BrokerId, DirectoryId, ErrorCode};
 use wire::STALE_VIEW_TAG;
+use wire::messages::add_raft_voter_request::Listener;
 use wire::messages::describe_quorum_request::{PartitionData, TopicData};
 use wire::messages::describe_quorum_response::{Node as QuorumNode, PartitionData as QuorumState};
-use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
+use wire::messages::{AddRaftVoterRequest, DescribeQuorumRequest, DescribeQuorumResponse, RemoveRaftVoterRequest};
 
 use crate::cluster::View;
 use crate::connection::{Cluster, host_port};
@@ -32,6 +33,14 @@ pub struct QuorumDescription {
     /// The limits of the answering broker's metadata.
     #[serde(skip)]
     pub view: View,
+}
+
+impl QuorumDescription {
+    fn role_of(&self, node: i32, directory: DirectoryId) -> Option<QuorumRole> {
+        let id = Some(directory.to_string());
+        let found = self.replicas.iter().find(|it| it.node == node && it.directory_id == id);
+        found.map(|it| it.role)
+    }
 }
 
 /// A replica of the metadata log: one directory of one node.
@@ -174,6 +183,51 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
         replicas,
         view,
     })
+}
+
+/// Makes a node a voter. `listeners` may be empty for an observer.
+pub async fn add_voter(
+    cluster: &mut Cluster,
+    node: i32,
+    directory: DirectoryId,
+    listeners: Vec<Listener>,
+    timeout_ms: i32,
+) -> Result<()> {
+    /// The request's timeout is this much shorter, so that the controller's error arrives before the caller gives up.
+    const GRACE_MS: i32 = 3_000;
+    const WAIT_MIN_MS: i32 = 1_000;
+    let votes = |quorum: QuorumDescription| quorum.role_of(node, directory).is_some_and(QuorumRole::votes);
+    let was_voter = votes(describe_quorum(cluster).await?);
+    let request = AddRaftVoterRequest::default()
+        .with_cluster_id(None)
+        .with_timeout_ms(timeout_ms.saturating_sub(GRACE_MS).max(WAIT_MIN_MS))
+        .with_voter_id(node)
+        .with_voter_directory_id(directory.0)
+        .with_listeners(listeners);
+    let response = cluster.call(&request).await?;
+    // The broker repeats an interrupted call, and may then find the voter added. The same error code refuses a
+    // second directory of a live voter, so only the quorum tells which it is.
+    if response.error_code == ErrorCode::DuplicateVoter.code() && !was_voter && votes(describe_quorum(cluster).await?) {
+        return Ok(());
+    }
+    let what = format!("adding node {node} to the metadata quorum");
+    accepted(&what, response.error_code, response.error_message.as_deref())
+}
+
+/// Removes a voter or an observer from the quorum.
+pub async fn remove_voter(cluster: &mut Cluster, node: i32, directory: DirectoryId) -> Result<()> {
+    let was_listed = describe_quorum(cluster).await?.role_of(node, directory).is_some();
+    let request = RemoveRaftVoterRequest::default()
+        .with_cluster_id(None)
+        .with_voter_id(node)
+        .with_voter_directory_id(directory.0);
+    let response = cluster.call(&request).await?;
+    // The broker repeats a call that the controller's change has interrupted, and may then find the voter gone.
+    if response.error_code == ErrorCode::VoterNotFound.code() && was_listed {
+        return Ok(());
+    }
+    let what = format!("removing node {node} from the metadata quorum");
+    accepted(&what, response.error_code, response.error_message.as_deref())
 }
 
 /// Returns the directory id with which `node` is added or removed as a voter. `given` is the id that the user passed,

@@ -7,12 +7,12 @@ use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs, 
 use admin::connection::Connection;
 use admin::printable::printable;
 use anyhow::{Context as _, Result, bail};
-use terminal::output::write_line;
 use types::{TopicId, random_uuid};
 
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::message_of;
 use crate::toolkit::options::{OptionSpec, Options, flag, value};
+use crate::toolkit::report::write_line;
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -3,62 +3,82 @@
 use std::process::ExitCode;
 
 use admin::brokers::describe_cluster;
+use admin::connection::Connection;
 use admin::error_advice::accepted;
 use anyhow::{Result, bail};
-use terminal::output::write_line;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
-use wire::messages::{BrokerId, DescribeClusterResponse, UnregisterBrokerRequest};
+use wire::messages::{BrokerId, DescribeClusterResponse, UnregisterBrokerRequest, UnregisterControllerRequest};
 
+use crate::broker_api_versions::print_versions;
 use crate::toolkit::columns::{padded, width};
 use crate::toolkit::connect::{
     BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with, old_command_config,
 };
-use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::options::{OptionSpec, Options, Subcommand, UsageError, flag, subcommand, value};
+use crate::toolkit::report::write_line;
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER.or("b"),
     BOOTSTRAP_CONTROLLER.or("C"),
     COMMAND_CONFIG.or("c"),
     old_command_config("config", "property file"),
-    value("id", "broker id", "unregister: the broker.").or("i"),
+    value("id", "node id", "unregister, unregister-controller: the node.").or("i"),
     flag("include-fenced-brokers", "list-endpoints: include fenced brokers."),
+];
+
+#[derive(Clone, Copy)]
+enum Command {
+    ClusterId,
+    ListEndpoints,
+    ApiVersions,
+    Unregister,
+    UnregisterController,
+}
+
+const COMMANDS: [Subcommand<Command>; 5] = [
+    subcommand(Command::ClusterId, "cluster-id", &[]),
+    subcommand(Command::ListEndpoints, "list-endpoints", &["include-fenced-brokers"]),
+    subcommand(Command::ApiVersions, "api-versions", &[]),
+    subcommand(Command::Unregister, "unregister", &["id"]),
+    subcommand(Command::UnregisterController, "unregister-controller", &["id"]),
 ];
 
 pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     if options.has("config") && options.has("command-config") {
         bail!("--config and --command-config cannot be specified together.");
     }
-    let [command] = options.words() else {
-        return Err(UsageError::of(
-            "kafka-cluster takes one of cluster-id, list-endpoints, unregister",
-        ));
-    };
-    match command.as_str() {
-        "cluster-id" => {
-            let cluster = describe(options, false).await?;
-            write_line(&format!("Cluster ID: {}", cluster.cluster_id.as_str()))?;
-        }
-        "list-endpoints" => {
-            let fenced = options.has("include-fenced-brokers");
-            let of_controllers = options.has(BOOTSTRAP_CONTROLLER.name);
+    let command = options.subcommand(&COMMANDS)?;
+    let connection = &connection_with(options, &["config"])?;
+    let id = options.number::<i32>("id")?;
+    let id = id.ok_or_else(|| UsageError::of("argument --id/-i is required"));
+    write_line(&match command {
+        Command::ClusterId => format!("Cluster ID: {}", describe(connection, false).await?.cluster_id.as_str()),
+        Command::ListEndpoints => {
+            let (fenced, of_controllers) = (options.has("include-fenced-brokers"), connection.is_to_controllers());
             if fenced && of_controllers {
                 bail!("The option --include-fenced-brokers is only supported with --bootstrap-server option");
             }
-            let cluster = describe(options, fenced).await?;
-            write_line(&table(&cluster.brokers, of_controllers))?;
+            table(&describe(connection, fenced).await?.brokers, of_controllers)
         }
-        "unregister" => unregister(options).await?,
-        other => {
-            return Err(UsageError::of(format!(
-                "invalid choice: '{other}' (choose from 'cluster-id', 'unregister', 'list-endpoints')"
-            )));
+        Command::ApiVersions => return print_versions(connection).await.map(|()| ExitCode::SUCCESS),
+        Command::Unregister => {
+            let id = id?;
+            let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(id));
+            let response = connection.call(&request).await?;
+            let what = format!("unregistering broker {id}");
+            accepted(&what, response.error_code, response.error_message.as_deref())?;
+            format!("Broker {id} is no longer registered.")
         }
-    }
+        Command::UnregisterController => {
+            let id = id?;
+            unregister_controller(connection, id).await?;
+            format!("Controller {id} is no longer registered.")
+        }
+    })?;
     Ok(ExitCode::SUCCESS)
 }
 
-async fn describe(options: &Options, fenced: bool) -> Result<DescribeClusterResponse> {
-    let connection = connection_with(options, &["config"])?;
+async fn describe(connection: &Connection, fenced: bool) -> Result<DescribeClusterResponse> {
     let mut response = describe_cluster(&mut connection.connect().await?, fenced).await?;
     response.brokers.sort_by_key(|broker| broker.broker_id.0);
     Ok(response)
@@ -91,19 +111,11 @@ fn table(brokers: &[DescribeClusterBroker], of_controllers: bool) -> String {
     lines.join("\n")
 }
 
-async fn unregister(options: &Options) -> Result<()> {
-    let Some(id) = options.number::<i32>("id")? else {
-        return Err(UsageError::of("argument --id/-i is required"));
-    };
-    let mut cluster = connection_with(options, &["config"])?.connect().await?;
-    if cluster.version_of::<UnregisterBrokerRequest>().is_none() {
-        return write_line("The target cluster does not support the broker unregistration API.");
-    }
-    let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(id));
-    let response = cluster.call(&request).await?;
-    let what = format!("unregistering broker {id}");
-    accepted(&what, response.error_code, response.error_message.as_deref())?;
-    write_line(&format!("Broker {id} is no longer registered."))
+pub(super) async fn unregister_controller(connection: &Connection, id: i32) -> Result<()> {
+    let request = UnregisterControllerRequest::default().with_controller_id(id);
+    let response = connection.call(&request).await?;
+    let what = format!("unregistering controller {id}");
+    accepted(&what, response.error_code, response.error_message.as_deref())
 }
 
 #[cfg(test)]

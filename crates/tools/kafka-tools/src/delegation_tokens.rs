@@ -8,7 +8,6 @@ use admin::error_advice::accepted;
 use anyhow::{Context as _, Error, Result};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use chrono::DateTime;
-use terminal::output::{write_bytes, write_line};
 use wire::messages::create_delegation_token_request::CreatableRenewers;
 use wire::messages::describe_delegation_token_request::DescribeDelegationTokenOwner;
 use wire::messages::{
@@ -21,6 +20,7 @@ use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::exception_of;
 use crate::toolkit::options::{OptionSpec, Options, flag, optional, value};
 use crate::toolkit::principals::principals;
+use crate::toolkit::report::{write_bytes, write_line};
 
 const OWNER: &str = "owner-principal";
 const RENEWER: &str = "renewer-principal";

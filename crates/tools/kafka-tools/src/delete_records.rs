@@ -11,11 +11,11 @@ use admin::text_files::{parse_json, read_text};
 use admin::topics::delete_records;
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
-use terminal::output::write_line;
 
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::exception;
 use crate::toolkit::options::{OptionSpec, Options, value};
+use crate::toolkit::report::write_line;
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
@@ -54,11 +54,15 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     let (mut brokers, metadata) = Brokers::of(&connection).await?;
     let results = delete_records(&mut brokers, &leaders(&metadata), &offsets, connection.timeout_ms()).await?;
     write_line("Records delete operation completed:")?;
+    let failed = results.values().filter(|result| result.is_err()).count();
     for ((topic, partition), result) in results {
         write_line(&match result {
             Ok(low_watermark) => format!("partition: {topic}-{partition}\tlow_watermark: {low_watermark}"),
             Err(code) => format!("partition: {topic}-{partition}\terror: {}", exception(code, None)),
         })?;
+    }
+    if failed > 0 {
+        bail!("the records of {failed} partition(s) were not deleted");
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -10,7 +10,6 @@ use admin::message_fields::str_bytes;
 use admin::words::or_dash;
 use anyhow::{Result, bail};
 use config::metadata_version;
-use terminal::output::write_line;
 use wire::messages::update_features_request::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, UpdateFeaturesRequest};
 use wire::protocol::StrBytes;
@@ -18,6 +17,7 @@ use wire::protocol::StrBytes;
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::message_of;
 use crate::toolkit::options::{OptionSpec, Options, flag, value};
+use crate::toolkit::report::write_line;
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -10,11 +10,11 @@ use admin::partitions::{Election, ElectionType, elect_leaders};
 use admin::text_files::{parse_json, read_text};
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
-use terminal::output::write_line;
 
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with, old_command_config};
 use crate::toolkit::kafka_words::exception_of;
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::report::write_line;
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

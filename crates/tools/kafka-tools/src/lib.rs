@@ -3,7 +3,7 @@
 //!
 //! A tool runs when the binary is called by the tool's name (a link `kafka-topics` or `kafka-topics.sh` to `klamm`), or
 //! as `klamm kafka-topics …`. Options, exit codes and standard output, down to the columns, are those of Apache Kafka
-//! 4.3 (`org.apache.kafka.tools`). The requests come from the crate `admin`, which Klamm's own commands use, too.
+//! 4.4 (`org.apache.kafka.tools`). The requests come from the crate `admin`, which Klamm's own commands use, too.
 //!
 //! `tool_table` lists the tools, and `tool` runs one. `toolkit` and `group_tools` have the code that they share. Every
 //! other module is a tool or a family of tools.
@@ -11,6 +11,7 @@
 //! - TOOL-1: an unsupported option is refused with a message that names it. No option is ignored silently.
 //! - TOOL-2: everything on standard output is part of the interface. Klamm's own notes go to standard error.
 //! - TOOL-3: where Kafka's tools print in the order of a Java hash map, Klamm's versions print in sorted order.
+//! - TOOL-4: a tool exits with 0 only if it has made every change that it was asked for, also where Kafka's tool doesn't.
 
 mod acls;
 mod broker_api_versions;

@@ -20,7 +20,7 @@ name to this program.\nThey are kafka-acls, -broker-api-versions, -client-metric
 -share-consumer-perf-test, -share-groups, -streams-groups, -topics, -transactions, -verifiable-consumer and -verifiable-producer.";
 
 /// The Kafka release that these tools imitate.
-const KAFKA_VERSION: &str = "4.3.1";
+const KAFKA_VERSION: &str = "4.4.0";
 const RUN_CLASS: &str = "kafka-run-class";
 
 /// The names of all tools, including unsupported ones, which only print why they are unsupported.
@@ -58,7 +58,7 @@ fn known(name: &str) -> Option<&'static str> {
 }
 
 impl Called {
-    /// Runs Klamm's version of the tool. Returns the exit code that Apache Kafka's version would return.
+    /// Runs Klamm's version of the tool. Returns its exit code.
     pub fn run(self) -> ExitCode {
         let (tool, arguments) = match self.resolve() {
             Ok(resolved) => resolved,

@@ -53,7 +53,7 @@ pub(super) const TOOLS: &[Tool] = &[
     Tool {
         name: "kafka-cluster",
         class: "ClusterTool",
-        about: "Shows the cluster's id and its brokers' addresses, and unregisters brokers.",
+        about: "Shows the cluster's id and its nodes' addresses and API versions, and unregisters nodes.",
         options: cluster::OPTIONS,
         run: |options, runtime| runtime.block_on(cluster::run(options)),
     },
@@ -165,7 +165,7 @@ pub(super) const TOOLS: &[Tool] = &[
     Tool {
         name: "kafka-metadata-quorum",
         class: "MetadataQuorumCommand",
-        about: "Shows the metadata quorum.",
+        about: "Shows the metadata quorum, and adds and removes controllers.",
         options: metadata_quorum::OPTIONS,
         run: |options, runtime| runtime.block_on(metadata_quorum::run(options)),
     },
@@ -248,6 +248,7 @@ const JAVA_CLIENT: &str = "it is a client in Java, so run it from Apache Kafka's
 /// node are implemented in the crate `klamm`.
 pub(super) const UNSERVED: &[(&str, &str)] = &[
     ("connect-distributed", JAVA_CLIENT),
+    ("connect-internal-topics", JAVA_CLIENT),
     ("connect-mirror-maker", JAVA_CLIENT),
     ("connect-plugin-path", JAVA_CLIENT),
     ("connect-standalone", JAVA_CLIENT),

@@ -55,10 +55,10 @@ pub use restore::{RestoredGroup, restore_offsets};
 pub(crate) use retry::BACKOFF;
 pub use retry::{Retry, ensure_coordinator_ready, retrying};
 pub use saved::{SavedChange, SavedOffsets, deleted_groups, saved_offsets};
-pub(crate) use share::start_offsets;
 pub use share::{
     InFlight, ShareOffset, alter_share_offsets, delete_share_offsets, describe_share_group, share_offsets,
+    start_offsets,
 };
 pub use stream_tasks::{Streams, StreamsMember, task_list};
-pub use streams::{active_partitions, describe_streams_group, subtopologies};
+pub use streams::{active_partitions, describe_streams_group, describe_streams_topology, subtopologies};
 pub use undo::UndoPlan;

@@ -92,7 +92,7 @@ pub async fn share_offsets(brokers: &mut Brokers, group: &str) -> Result<BTreeMa
 }
 
 /// All start offsets of a share group. A partition with an error fails the call.
-pub(crate) async fn start_offsets(brokers: &mut Brokers, group: &str) -> Result<BTreeMap<TopicPartition, i64>> {
+pub async fn start_offsets(brokers: &mut Brokers, group: &str) -> Result<BTreeMap<TopicPartition, i64>> {
     // Only with the records in flight does Klamm tell the start offset of an empty partition.
     let found = share_windows(brokers, group, true).await?;
     ensure!(found.warnings.is_empty(), found.warnings.join("; "));

@@ -14,7 +14,17 @@ use crate::message_fields::group_id;
 
 /// The state, the topology and the members of a streams group.
 pub async fn describe_streams_group(brokers: &mut Brokers, group: &str) -> Result<DescribedGroup> {
-    let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+    describe(brokers, group, StreamsGroupDescribeRequest::default()).await
+}
+
+/// Like [`describe_streams_group`], with the nodes of the topology if the cluster stores them (KIP-1331).
+pub async fn describe_streams_topology(brokers: &mut Brokers, group: &str) -> Result<DescribedGroup> {
+    let request = StreamsGroupDescribeRequest::default().with_include_topology_description(true);
+    describe(brokers, group, request).await
+}
+
+async fn describe(brokers: &mut Brokers, group: &str, request: StreamsGroupDescribeRequest) -> Result<DescribedGroup> {
+    let request = request.with_group_ids(vec![group_id(group)]);
     ask_coordinator(brokers, group, &request, i16::MAX, |response| {
         let found = response.groups.into_iter().next();
         let found = found.with_context(|| format!("the response doesn't contain group {group}"))?;

@@ -31,7 +31,7 @@ fn transaction(bytes: &[u8]) -> Result<Object> {
         .with_if(next.is_some(), "nextProducerId", next.map(|id| id.0))
         .with("producerEpoch", value.producer.epoch.0)
         .with("transactionTimeoutMs", value.timeout_ms)
-        .with("transactionStatus", value.state as i8);
+        .with("transactionStatus", value.state.name());
     let data = if value.state == TransactionState::Empty {
         data.with("transactionPartitions", Value::Null)
     } else {

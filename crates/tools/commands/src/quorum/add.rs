@@ -3,15 +3,12 @@
 use std::time::{Duration, Instant};
 
 use admin::connection::Cluster;
-use admin::error_advice::accepted;
 use admin::message_fields::str_bytes;
-use admin::quorum::{QuorumDescription, describe_quorum, directory_of};
+use admin::quorum::{QuorumDescription, add_voter, describe_quorum, directory_of};
 use anyhow::{Result, anyhow};
 use clap::Args;
 use terminal::connection_options::BrokerOrController;
 use terminal::output::{Output, note};
-use types::{DirectoryId, ErrorCode};
-use wire::messages::AddRaftVoterRequest;
 use wire::messages::add_raft_voter_request::Listener;
 use wire::protocol::StrBytes;
 
@@ -19,10 +16,6 @@ use super::quorum_command::ChangedVoter;
 
 /// The listener name in the AddRaftVoter request. The quorum ignores the name and uses only the address.
 const LISTENER: &str = "CONTROLLER";
-/// The AddRaftVoter timeout is this much shorter than the command's timeout. So the controller's timeout error arrives
-/// before the command gives up.
-const GRACE_MS: i32 = 3_000;
-const WAIT_MIN_MS: i32 = 1_000;
 const POLL_PAUSE: Duration = Duration::from_millis(100);
 
 /// `klamm quorum add`.
@@ -51,23 +44,14 @@ impl AddArgs {
             Some(address) => vec![listener(address)?],
             None => Vec::new(),
         };
-        let wait_ms = self.connection.timeout_ms().saturating_sub(GRACE_MS).max(WAIT_MIN_MS);
-        let request = AddRaftVoterRequest::default()
-            .with_cluster_id(None)
-            .with_timeout_ms(wait_ms)
-            .with_voter_id(self.node)
-            .with_voter_directory_id(directory.0)
-            .with_listeners(listeners);
-        let response = cluster.call(&request).await?;
-        let what = format!("adding node {} to the metadata quorum", self.node);
-        // The broker repeats an interrupted call, and may then find the voter added. The same error code refuses a
-        // second directory of a live voter, so only the quorum tells which it is.
-        let is_added = response.error_code == ErrorCode::DuplicateVoter.code()
-            && !self.votes_in(&quorum, directory)
-            && self.votes_in(&describe_quorum(&mut cluster).await?, directory);
-        if !is_added {
-            accepted(&what, response.error_code, response.error_message.as_deref())?;
-        }
+        add_voter(
+            &mut cluster,
+            self.node,
+            directory,
+            listeners,
+            self.connection.timeout_ms(),
+        )
+        .await?;
         let added = ChangedVoter {
             node: self.node,
             directory_id: directory.to_string(),
@@ -75,12 +59,6 @@ impl AddArgs {
         self.output.write(&added, |added| {
             format!("node {} is a voter (directory {})", added.node, added.directory_id)
         })
-    }
-
-    fn votes_in(&self, quorum: &QuorumDescription, directory: DirectoryId) -> bool {
-        let id = Some(directory.to_string());
-        let mut voters = quorum.replicas.iter().filter(|it| it.role.votes());
-        voters.any(|it| it.node == self.node && it.directory_id == id)
     }
 
     /// The quorum, once it knows the node's address or `--timeout` has passed. A voter that was just removed needs some

@@ -1,13 +1,10 @@
 //! `klamm quorum remove`: RemoveRaftVoter (KIP-853).
 
-use admin::error_advice::accepted;
-use admin::quorum::{describe_quorum, directory_of};
+use admin::quorum::{describe_quorum, directory_of, remove_voter};
 use anyhow::Result;
 use clap::Args;
 use terminal::connection_options::BrokerOrController;
 use terminal::output::Output;
-use types::ErrorCode;
-use wire::messages::RemoveRaftVoterRequest;
 
 use super::quorum_command::ChangedVoter;
 
@@ -30,21 +27,7 @@ impl RemoveArgs {
         let mut cluster = self.connection.connect().await?;
         let quorum = describe_quorum(&mut cluster).await?;
         let directory = directory_of(&quorum, self.node, true, self.directory_id.as_deref())?;
-        let request = RemoveRaftVoterRequest::default()
-            .with_cluster_id(None)
-            .with_voter_id(self.node)
-            .with_voter_directory_id(directory.0);
-        let response = cluster.call(&request).await?;
-        let what = format!("removing node {} from the metadata quorum", self.node);
-        // The broker repeats a call that the controller's change has interrupted, and may then find the voter gone.
-        let id = Some(directory.to_string());
-        let was_listed = quorum
-            .replicas
-            .iter()
-            .any(|it| it.node == self.node && it.directory_id == id);
-        if !was_listed || response.error_code != ErrorCode::VoterNotFound.code() {
-            accepted(&what, response.error_code, response.error_message.as_deref())?;
-        }
+        remove_voter(&mut cluster, self.node, directory).await?;
         let removed = ChangedVoter {
             node: self.node,
             directory_id: directory.to_string(),

@@ -8,13 +8,13 @@ use admin::acls::{create_acls, delete_acls, describe_acls};
 use admin::connection::Connection;
 use admin::printable::printable;
 use anyhow::{Result, ensure};
-use terminal::output::write_line;
 
 use super::targets::{Entry, Pattern, patterns, targets};
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::{exception_of, exit_code};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, optional, value};
 use crate::toolkit::principals::principals;
+use crate::toolkit::report::write_line;
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

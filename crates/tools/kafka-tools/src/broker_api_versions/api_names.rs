@@ -15,7 +15,7 @@ const fn api(key: i16, name: &'static str, min: i16, max: i16) -> NamedApi {
 }
 
 /// The APIs for clients, ordered by number.
-pub(super) const CLIENT_APIS: [NamedApi; 77] = [
+pub(super) const CLIENT_APIS: [NamedApi; 79] = [
     api(0, "Produce", 3, 13),
     api(1, "Fetch", 4, 18),
     api(2, "ListOffsets", 1, 11),
@@ -30,7 +30,7 @@ pub(super) const CLIENT_APIS: [NamedApi; 77] = [
     api(15, "DescribeGroups", 0, 6),
     api(16, "ListGroups", 0, 5),
     api(17, "SaslHandshake", 0, 1),
-    api(18, "ApiVersions", 0, 4),
+    api(18, "ApiVersions", 0, 5),
     api(19, "CreateTopics", 2, 7),
     api(20, "DeleteTopics", 1, 6),
     api(21, "DeleteRecords", 0, 2),
@@ -40,7 +40,7 @@ pub(super) const CLIENT_APIS: [NamedApi; 77] = [
     api(25, "AddOffsetsToTxn", 0, 4),
     api(26, "EndTxn", 0, 5),
     api(27, "WriteTxnMarkers", 1, 2),
-    api(28, "TxnOffsetCommit", 0, 5),
+    api(28, "TxnOffsetCommit", 0, 6),
     api(29, "DescribeAcls", 1, 3),
     api(30, "CreateAcls", 1, 3),
     api(31, "DeleteAcls", 1, 3),
@@ -54,7 +54,7 @@ pub(super) const CLIENT_APIS: [NamedApi; 77] = [
     api(39, "RenewDelegationToken", 1, 2),
     api(40, "ExpireDelegationToken", 1, 2),
     api(41, "DescribeDelegationToken", 1, 3),
-    api(42, "DeleteGroups", 0, 2),
+    api(42, "DeleteGroups", 0, 3),
     api(43, "ElectLeaders", 0, 2),
     api(44, "IncrementalAlterConfigs", 0, 1),
     api(45, "AlterPartitionReassignments", 0, 1),
@@ -88,11 +88,13 @@ pub(super) const CLIENT_APIS: [NamedApi; 77] = [
     api(85, "WriteShareGroupState", 0, 1),
     api(86, "DeleteShareGroupState", 0, 0),
     api(87, "ReadShareGroupStateSummary", 0, 1),
-    api(88, "StreamsGroupHeartbeat", 0, 0),
-    api(89, "StreamsGroupDescribe", 0, 0),
+    api(88, "StreamsGroupHeartbeat", 0, 1),
+    api(89, "StreamsGroupDescribe", 0, 1),
     api(90, "DescribeShareGroupOffsets", 0, 1),
     api(91, "AlterShareGroupOffsets", 0, 0),
     api(92, "DeleteShareGroupOffsets", 0, 0),
+    api(93, "StreamsGroupTopologyDescriptionUpdate", 0, 0),
+    api(94, "UnregisterController", 0, 0),
 ];
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use admin::brokers::Brokers;
+use admin::connection::Connection;
 use admin::printable::printable;
 use anyhow::Result;
 use client::ApiRange;
@@ -17,10 +18,19 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[BOOTSTRAP_SERVER, COMMAND_CONFIG];
 
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     options.require(&["bootstrap-server"])?;
-    let connection = connection(options)?;
-    let (mut brokers, metadata) = Brokers::of(&connection).await?;
-    let racks: BTreeMap<i32, String> = metadata
-        .brokers
+    print_versions(&connection(options)?).await?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints the versions of each broker, or of each controller if the connection is to those.
+pub(crate) async fn print_versions(connection: &Connection) -> Result<()> {
+    let mut brokers = Brokers::reach(connection).await?;
+    let listed = if brokers.are_controllers() {
+        Vec::new()
+    } else {
+        brokers.refresh(Some(&[])).await?.brokers
+    };
+    let racks: BTreeMap<i32, String> = listed
         .iter()
         .filter_map(|broker| Some((broker.node_id.0, broker.rack.as_ref()?.to_string())))
         .collect();
@@ -34,7 +44,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         };
         write_line(&format!("{name} -> {text}"))?;
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// Formats a broker's version range for each API, with the newest version that Kafka's client can use. APIs that the

@@ -3,4 +3,4 @@
 mod api_names;
 mod command;
 
-pub(super) use command::{OPTIONS, run};
+pub(super) use command::{OPTIONS, print_versions, run};

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use super::entities::Entities;
 use super::{quotas, resources};
+use crate::toolkit::report::write_line;
 use anyhow::{Result, bail};
 
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
@@ -15,7 +16,7 @@ use admin::controllers::USE_A_BROKER;
 use admin::error_advice::Refusal;
 use admin::printable::printable;
 use admin::text_files::read_properties;
-use terminal::output::{note, write_line};
+use terminal::output::note;
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -95,11 +95,14 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         }
     }
     let mut count = 0;
-    let read = read(options, &formatter, &consumer, group.is_some(), &mut count).await;
+    let mut read = read(options, &formatter, &consumer, group.is_some(), &mut count).await;
     if group.is_some() {
         match consumer.commit_consumer_state(CommitMode::Sync) {
             Ok(()) | Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset)) => {}
-            Err(error) => note(&format!("warning: the offsets were not committed: {error}")),
+            Err(error) => {
+                note(&format!("the offsets were not committed: {error}"));
+                read = read.map(|_| ExitCode::FAILURE);
+            }
         }
     }
     note(&format!("Processed a total of {count} messages"));

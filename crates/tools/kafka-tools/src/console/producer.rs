@@ -10,7 +10,6 @@ use rdkafka::config::ClientConfig;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
 use terminal::clients::{Deliveries, InputLines, enqueue};
-use terminal::output::{write_bytes, write_line};
 use terminal::relay::CreateClient as _;
 use tokio::runtime::Runtime;
 
@@ -18,6 +17,7 @@ use super::record_lines::{LineReader, LineRecord, line_properties};
 use crate::toolkit::client_properties;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, old_command_config};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, optional, value};
+use crate::toolkit::report::{write_bytes, write_line};
 
 /// The default `delivery.timeout.ms` of Kafka's producer.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
@@ -139,7 +139,10 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     let flushed = producer.flush(DELIVERY_TIMEOUT);
     sent?;
     flushed.context("records are still unacknowledged; they may have been written")?;
-    Ok(ExitCode::SUCCESS)
+    match producer.context().failed() {
+        0 => Ok(ExitCode::SUCCESS),
+        failed => bail!("{failed} record(s) were not delivered"),
+    }
 }
 
 fn config(options: &Options, connection: &Connection, mut properties: Vec<(String, String)>) -> Result<ClientConfig> {
@@ -175,7 +178,7 @@ fn send_all(options: &Options, reader: &LineReader, producer: &ThreadedProducer<
     let topic = options.value("topic")?.unwrap_or_default();
     let sync = options.has("sync");
     let prompts = io::stdin().is_terminal() && io::stdout().is_terminal();
-    let mut lines = InputLines::new(io::stdin().lock());
+    let mut lines = InputLines::new(io::stdin().lock()).keeping_mark();
     let mut number = 0;
     loop {
         if prompts {

@@ -68,9 +68,12 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let mut consumer = ShareConsumer::join(&connection, member).await?;
     let mut count = 0;
     let read = read(options, &formatter, &mut consumer, &mut count).await;
-    note_failures(&consumer.close().await);
+    let outcomes = consumer.close().await;
+    note_failures(&outcomes);
     note(&format!("Processed a total of {count} messages"));
-    read
+    // Records whose last acknowledgement has failed are delivered again.
+    let has_failed = outcomes.iter().any(|outcome| outcome.error().is_some());
+    read.map(|code| if has_failed { ExitCode::FAILURE } else { code })
 }
 
 /// Prints records until `--max-messages` is reached, `--timeout-ms` expires, or a signal arrives.

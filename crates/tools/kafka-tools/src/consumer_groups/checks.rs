@@ -3,7 +3,9 @@
 use anyhow::Result;
 use terminal::output::note;
 
-use crate::group_tools::checks::{check_reset_conflicts, check_views, refuse_if, require_reset_target, takes_one_of};
+use crate::group_tools::checks::{
+    check_reset_conflicts, check_views, refuse_dry_deletion, refuse_if, require_reset_target, takes_one_of,
+};
 use crate::toolkit::options::Options;
 
 const ACTIONS: [&str; 6] = [
@@ -17,6 +19,7 @@ const ACTIONS: [&str; 6] = [
 /// Refuses the same combinations as Kafka's tool, with its messages.
 pub(super) fn check(options: &Options) -> Result<()> {
     check_views(options)?;
+    refuse_dry_deletion(options)?;
     options.only_with(&["type"], &["list"])?;
     if !options.has("validate-regex") {
         options.require(&["bootstrap-server"])?;
@@ -92,6 +95,8 @@ mod tests {
                 "--describe --group g --all-groups",
                 "\"[group]\" can't be used with option \"[all-groups]\"",
             ),
+            ("--delete --group g --dry-run", "can't be used"),
+            ("--delete-offsets --group g --topic t --dry-run", "can't be used"),
             ("--list --verbose", "unavailable"),
             ("--delete --group g --topic t", "topic-specific"),
             ("--delete-offsets --group g", "takes the following options"),

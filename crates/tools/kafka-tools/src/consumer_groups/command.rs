@@ -11,7 +11,7 @@ use terminal::output::write_line;
 use super::{checks, listing, offsets_table, reset, state_tables};
 use crate::group_tools::delete_groups::delete_groups;
 use crate::group_tools::delete_offsets::delete_offsets;
-use crate::group_tools::failure::print_failure;
+use crate::group_tools::failure::{ensure_complete, finish};
 use crate::group_tools::listing::GroupType;
 use crate::group_tools::options as shared;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
@@ -64,9 +64,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         })?;
         return Ok(ExitCode::SUCCESS);
     }
-    let done = execute(options, &shared::connection(options)?).await;
-    done.or_else(|error| print_failure(KIND, error))?;
-    Ok(ExitCode::SUCCESS)
+    finish(KIND, options, execute(options, &shared::connection(options)?).await)
 }
 
 async fn execute(options: &Options, connection: &Connection) -> Result<()> {
@@ -84,7 +82,9 @@ async fn execute(options: &Options, connection: &Connection) -> Result<()> {
         }
     } else if options.has("delete") {
         let groups = KIND.selected(options, &mut brokers).await?;
-        delete_groups(KIND, &groups, &mut brokers).await?.print(KIND)
+        let deletion = delete_groups(KIND, &groups, &mut brokers).await?;
+        deletion.print(KIND)?;
+        ensure_complete(deletion.is_complete())
     } else if options.has("reset-offsets") {
         reset::reset_offsets(options, &mut brokers).await
     } else {

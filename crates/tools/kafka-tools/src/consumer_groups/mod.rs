@@ -1,7 +1,6 @@
 //! `kafka-consumer-groups` (`ConsumerGroupCommand`).
 //!
-//! Like Apache Kafka's tool, this tool prints errors that the cluster returns to standard output, and still exits
-//! with 0.
+//! Like Apache Kafka's tool, this tool prints errors that the cluster returns to standard output.
 
 mod checks;
 mod command;

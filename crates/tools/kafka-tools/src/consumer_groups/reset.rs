@@ -3,16 +3,17 @@
 use admin::brokers::Brokers;
 use admin::groups::commit_offsets;
 use anyhow::Result;
-use terminal::output::write_line;
 
 use super::described::described;
+use crate::group_tools::failure::ensure_complete;
 use crate::group_tools::listing::GroupType;
-use crate::group_tools::reset::{Offsets, Reset, committed, export, is_inactive, table};
+use crate::group_tools::reset::{Offsets, Reset, committed, export, is_inactive, is_missed, table};
 use crate::group_tools::reset_plan::Plan;
 use crate::toolkit::options::Options;
+use crate::toolkit::report::write_line;
 
 pub(super) async fn reset_offsets(options: &Options, brokers: &mut Brokers) -> Result<()> {
-    let mut plan = Plan::new();
+    let (mut plan, mut is_complete) = (Plan::new(), true);
     for group in GroupType::Consumer.selected(options, brokers).await? {
         let state = described(brokers, &group).await.map(|group| group.state);
         let mut offsets = Offsets::new();
@@ -21,11 +22,15 @@ pub(super) async fn reset_offsets(options: &Options, brokers: &mut Brokers) -> R
             let mut reset = Reset::new(options, brokers).await?;
             let places = reset.places("topic", options.has("all-topics").then_some(&committed))?;
             offsets = reset.offsets(&group, &places, &committed).await?;
+            is_complete &= !is_missed(options, &group, &offsets);
+        } else {
+            is_complete = false;
         }
         if options.has("execute") && !offsets.is_empty() {
             commit_offsets(brokers, &group, &offsets).await?;
         }
         plan.insert(group, offsets);
     }
-    write_line(&export(options, &plan).unwrap_or_else(|| table(&plan, GroupType::Consumer)))
+    write_line(&export(options, &plan).unwrap_or_else(|| table(&plan, GroupType::Consumer)))?;
+    ensure_complete(is_complete)
 }

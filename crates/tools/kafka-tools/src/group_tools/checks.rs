@@ -63,6 +63,11 @@ pub(crate) fn check_reset_conflicts(options: &Options) -> Result<()> {
     Ok(())
 }
 
+/// Refuses `--dry-run` with a deletion. Kafka's tools for consumer groups and share groups ignore it, and delete.
+pub(crate) fn refuse_dry_deletion(options: &Options) -> Result<()> {
+    options.forbid("dry-run", &["delete", "delete-offsets"])
+}
+
 /// Requires `--dry-run` or `--execute`.
 pub(crate) fn require_reset_mode(options: &Options) -> Result<()> {
     refuse_if(

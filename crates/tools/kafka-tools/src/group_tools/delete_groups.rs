@@ -6,12 +6,12 @@ use admin::brokers::Brokers;
 use admin::groups::{ListedGroup, delete_group};
 use admin::printable::printable;
 use anyhow::Result;
-use terminal::output::write_line;
 use types::ErrorCode;
 
 use super::failure::print_error;
 use super::listing::GroupType;
 use crate::toolkit::kafka_words::{exception, exception_of};
+use crate::toolkit::report::write_line;
 
 /// The groups that were deleted, and why the others weren't.
 #[derive(Debug, Default)]
@@ -49,13 +49,22 @@ fn obstacle(kind: GroupType, group: &str, listed: &[ListedGroup]) -> Option<Stri
     };
     let name = printable(group);
     let Some(found) = listed.iter().find(|found| found.group == group) else {
-        return Some(format!("java.lang.IllegalArgumentException: Group '{name}' {missing}."));
+        let message = format!("Group '{name}' {missing}.");
+        return Some(if kind == GroupType::Share {
+            exception(ErrorCode::GroupIdNotFound.code(), Some(&message))
+        } else {
+            format!("java.lang.IllegalArgumentException: {message}")
+        });
     };
     let message = format!("{title} group '{name}' is not EMPTY.");
     (found.state != "Empty").then(|| exception(ErrorCode::NonEmptyGroup.code(), Some(&message)))
 }
 
 impl Deletion {
+    pub(crate) fn is_complete(&self) -> bool {
+        self.failed.is_empty()
+    }
+
     pub(crate) fn print(&self, kind: GroupType) -> Result<()> {
         let (name, deleted) = (kind.name(), quoted(&self.deleted));
         if self.failed.is_empty() {
@@ -109,7 +118,7 @@ mod tests {
         assert!(
             reason("other")
                 .unwrap()
-                .ends_with("Group 'other' is not a share group.")
+                .ends_with("GroupIdNotFoundException: Group 'other' is not a share group.")
         );
     }
 }

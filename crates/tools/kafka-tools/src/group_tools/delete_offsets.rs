@@ -10,15 +10,15 @@ use admin::partitions::leaders;
 use admin::words::or_dash;
 use anyhow::Result;
 use client::by_topic;
-use terminal::output::write_line;
 use types::ErrorCode;
 use wire::messages::OffsetDeleteRequest;
 use wire::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 
-use super::failure::print_error;
+use super::failure::{ensure_complete, print_error};
 use super::reset::topic_partitions;
 use crate::toolkit::columns::{padded, width};
 use crate::toolkit::kafka_words::{exception, message};
+use crate::toolkit::report::write_line;
 
 /// The errors that concern the whole group.
 pub(crate) const OF_GROUP: [ErrorCode; 4] = [
@@ -83,7 +83,8 @@ pub(crate) async fn delete_offsets(group: &str, selected: &[&str], connection: &
     let first = results.iter().find(|((_, index), code)| *index >= 0 && **code != 0);
     let first_error = first.map_or(0, |(_, code)| *code);
     report(group, if whole != 0 { whole } else { first_error })?;
-    write_line(&table(&results))
+    write_line(&table(&results))?;
+    ensure_complete(whole == 0 && results.values().all(|code| *code == 0))
 }
 
 fn report(group: &str, code: i16) -> Result<()> {

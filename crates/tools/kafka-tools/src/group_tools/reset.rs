@@ -9,7 +9,7 @@ use admin::error_advice::{accepted, refusal};
 use admin::groups::{LogOffsets, NoNewOffset, ResetTarget, TopicPartition, committed_offsets, current_leaders};
 use admin::printable::printable;
 use anyhow::{Error, Result, anyhow, bail};
-use terminal::output::{note, write_line};
+use terminal::output::note;
 use types::ErrorCode;
 
 use super::failure::{is_unknown_group, print_error};
@@ -18,6 +18,7 @@ use super::reset_plan::{Plan, read_plan, write_plan};
 use super::time_text::{parse_datetime, parse_duration};
 use crate::toolkit::columns::{padded, width};
 use crate::toolkit::options::{Options, UsageError};
+use crate::toolkit::report::write_line;
 
 pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -42,6 +43,15 @@ pub(crate) fn is_inactive(group: &str, state: Result<String>) -> Result<bool> {
         ))?;
     }
     Ok(is_inactive)
+}
+
+/// Whether a reset has no offsets for a group that the command line names. Says so on standard error.
+pub(crate) fn is_missed(options: &Options, group: &str, offsets: &Offsets) -> bool {
+    let is_missed = offsets.is_empty() && options.has("group");
+    if is_missed {
+        note(&format!("Group '{}' has no offsets to reset.", printable(group)));
+    }
+    is_missed
 }
 
 /// The committed offsets of a consumer group or a streams group.

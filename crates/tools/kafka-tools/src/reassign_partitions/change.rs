@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use admin::groups::TopicPartition;
 use admin::partitions::{PlannedReplicas, Reassignment, alter_log_dirs, alter_reassignments, list_reassignments};
 use anyhow::{Error, Result, bail};
-use terminal::output::{write_bytes, write_line};
 
 use super::{ClusterState, Terse, name, plan_json, planned_directories, plural, throttles};
 use crate::toolkit::columns::joined;
 use crate::toolkit::kafka_words::{exception, message_of};
 use crate::toolkit::options::Options;
+use crate::toolkit::report::{write_bytes, write_line};
 
 const EXISTING: &str = "Cannot execute because there is an existing partition assignment.  Use --additional to override this \
     and create a new partition assignment in addition to the existing one. The --additional flag can also be used to change the \
@@ -26,7 +26,7 @@ pub(super) async fn execute(state: &mut ClusterState, plan: &[PlannedReplicas], 
     check(plan)?;
     let rate = |name| -> Result<Option<i64>> { Ok(options.number::<i64>(name)?.filter(|rate| *rate >= 0)) };
     let (throttle, directories_throttle) = (rate("throttle")?, rate("replica-alter-log-dirs-throttle")?);
-    let timeout_ms = options.number::<u64>("timeout")?.unwrap_or(START_MOVES_MS);
+    let timeout = timeout(options)?;
     let moving = list_reassignments(&mut state.brokers, None).await?;
     if !moving.is_empty() && !options.has("additional") {
         return Err(Error::new(Terse(EXISTING.to_owned())));
@@ -72,13 +72,22 @@ pub(super) async fn execute(state: &mut ClusterState, plan: &[PlannedReplicas], 
         plural(names.len()),
         names.join(",")
     ))?;
-    start_directory_moves(state, plan, Duration::from_millis(timeout_ms)).await
+    start_directory_moves(state, planned_directories(plan), timeout).await
+}
+
+fn timeout(options: &Options) -> Result<Duration> {
+    Ok(Duration::from_millis(
+        options.number("timeout")?.unwrap_or(START_MOVES_MS),
+    ))
 }
 
 /// Starts to move replicas between log directories. A broker that hasn't created its new replica yet answers
 /// REPLICA_NOT_AVAILABLE, so the request is retried until `timeout`.
-async fn start_directory_moves(state: &mut ClusterState, plan: &[PlannedReplicas], timeout: Duration) -> Result<()> {
-    let mut pending = planned_directories(plan);
+async fn start_directory_moves(
+    state: &mut ClusterState,
+    mut pending: BTreeMap<(i32, TopicPartition), &str>,
+    timeout: Duration,
+) -> Result<()> {
     let until = Instant::now() + timeout;
     while !pending.is_empty() {
         let mut started = Vec::new();
@@ -173,7 +182,10 @@ fn duplicates<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
 }
 
 pub(super) async fn cancel(state: &mut ClusterState, plan: &[PlannedReplicas], options: &Options) -> Result<()> {
-    let _timeout = options.number::<i64>("timeout")?;
+    let (timeout, planned) = (timeout(options)?, planned_directories(plan));
+    if state.brokers.are_controllers() && !planned.is_empty() {
+        bail!("controllers can't cancel moves between log directories: give --bootstrap-server");
+    }
     let places: Vec<TopicPartition> = plan.iter().map(PlannedReplicas::place).collect();
     let moving = list_reassignments(&mut state.brokers, Some(&places)).await?;
     let wanted: BTreeMap<TopicPartition, Option<Vec<i32>>> = moving.iter().map(|one| (one.place(), None)).collect();
@@ -192,8 +204,22 @@ pub(super) async fn cancel(state: &mut ClusterState, plan: &[PlannedReplicas], o
             names.join(",")
         ))?;
     }
-    // Kafka's tool prints no line feed after this message.
-    write_bytes("None of the specified partition moves are active.")?;
+    // A request for a replica's current directory cancels its move.
+    let directories = state
+        .directories(&planned.keys().map(|(broker, _)| *broker).collect())
+        .await?;
+    let back = planned.into_keys().filter_map(|(broker, place)| {
+        let found = directories
+            .get(&(place.clone(), broker))
+            .filter(|found| found.future.is_some())?;
+        Some(((broker, place), found.current.as_deref()?))
+    });
+    let back: BTreeMap<_, _> = back.collect();
+    if back.is_empty() {
+        // Kafka's tool prints no line feed after this message.
+        write_bytes("None of the specified partition moves are active.")?;
+    }
+    start_directory_moves(state, back, timeout).await?;
     if options.has("preserve-throttles") {
         return Ok(());
     }

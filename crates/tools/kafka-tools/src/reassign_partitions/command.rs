@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::ExitCode;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail};
 use serde::Serialize;
 use types::ErrorCode;
 use wire::messages::MetadataResponse;
@@ -13,10 +13,11 @@ use super::{change, checks, generate, verify};
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::{exception, exception_of};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::report::write_line;
 use admin::brokers::Brokers;
 use admin::groups::TopicPartition;
 use admin::partitions::{ANY_LOG_DIR, PlannedReplicas, describe_log_dirs, read_plan_file};
-use terminal::output::{note, write_line};
+use terminal::output::note;
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
@@ -120,7 +121,7 @@ pub(super) struct Terse(pub(super) String);
 pub(super) struct ClusterState {
     pub(super) brokers: Brokers,
     pub(super) metadata: MetadataResponse,
-    /// The listed brokers to which no connection could be opened.
+    /// The brokers to which no connection could be opened.
     unreachable: BTreeSet<i32>,
 }
 
@@ -128,10 +129,15 @@ impl ClusterState {
     /// Whether the broker is listed and accepts a connection. A dead broker stays listed for some seconds, and its
     /// replicas must be movable meanwhile.
     pub(super) async fn is_alive(&mut self, broker: i32) -> bool {
-        if self.unreachable.contains(&broker) || !self.brokers.ids().contains(&broker) {
+        if self.unreachable.contains(&broker) {
             return false;
         }
-        if let Err(error) = self.brokers.ranges(broker).await {
+        let reached = if self.brokers.ids().contains(&broker) {
+            self.brokers.ranges(broker).await.map(drop)
+        } else {
+            Err(anyhow!("it isn't running"))
+        };
+        if let Err(error) = reached {
             note(&format!("Warning: broker {broker} is skipped: {error:#}"));
             self.unreachable.insert(broker);
             return false;

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
 use admin::groups::TopicPartition;
-use admin::partitions::{PlannedReplicas, Reassignment};
+use admin::partitions::{PlannedReplicas, Reassignment, list_reassignments};
 use anyhow::Result;
-use terminal::output::write_line;
+use terminal::output::note;
 
 use super::{ClusterState, planned_directories, plural};
 use crate::toolkit::columns::joined;
+use crate::toolkit::report::write_line;
 
 const LEADER_RATE: &str = "leader.replication.throttled.rate";
 const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
@@ -18,9 +19,22 @@ const DIRECTORIES_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
 const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 
-/// Removes all throttles from every broker and from the topics in the plan.
+/// Removes all throttles from every broker and from the topics in the plan, unless a move is running. A broker's rates
+/// also hold back the moves of other plans.
 pub(super) async fn clear(state: &mut ClusterState, plan: &[PlannedReplicas]) -> Result<()> {
     let mut brokers: BTreeSet<i32> = state.brokers.ids().into_iter().collect();
+    let mut is_moving = !list_reassignments(&mut state.brokers, None).await?.is_empty();
+    if !state.brokers.are_controllers() {
+        is_moving |= state
+            .directories(&brokers)
+            .await?
+            .values()
+            .any(|it| it.future.is_some());
+    }
+    if is_moving {
+        note("The throttles stay, because replicas are still moving. Run --verify when all have arrived.");
+        return Ok(());
+    }
     brokers.extend(plan.iter().flat_map(|planned| &planned.replicas));
     let brokers: Vec<i32> = brokers.into_iter().collect();
     write_line(&format!(
@@ -122,6 +136,9 @@ pub(super) async fn set_between_directories(
         .into_keys()
         .map(|(broker, _)| broker)
         .collect();
+    if brokers.is_empty() {
+        note("Warning: the plan names no log directory, so no broker gets --replica-alter-log-dirs-throttle.");
+    }
     let change = ConfigChange::set(DIRECTORIES_RATE, rate.to_string());
     alter_each(state, ResourceType::Broker, brokers, &[change]).await?;
     write_line(&format!("The replica-alter-dir throttle limit was set to {rate} B/s"))

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use admin::groups::TopicPartition;
 use admin::partitions::{PlannedReplicas, Reassignment, list_reassignments, replicas_of};
 use anyhow::Result;
-use terminal::output::write_line;
 
 use super::{ClusterState, Directories, name, planned_directories, throttles};
 use crate::toolkit::columns::joined;
 use crate::toolkit::options::Options;
+use crate::toolkit::report::write_line;
 
 pub(super) async fn verify(state: &mut ClusterState, plan: &[PlannedReplicas], options: &Options) -> Result<()> {
     let moving = list_reassignments(&mut state.brokers, None).await?;

@@ -8,7 +8,7 @@ use anyhow::Result;
 
 use super::{checks, describe, offsets};
 use crate::group_tools::delete_groups::delete_groups;
-use crate::group_tools::failure::print_failure;
+use crate::group_tools::failure::{ensure_complete, finish};
 use crate::group_tools::listing::{GroupType, list};
 use crate::group_tools::options as shared;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
@@ -35,31 +35,34 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     shared::STATE,
     shared::DRY_RUN,
     shared::EXECUTE,
+    shared::EXPORT,
+    shared::TO_OFFSET,
+    shared::FROM_FILE,
     shared::TO_DATETIME,
     shared::TO_EARLIEST,
     shared::TO_LATEST,
+    shared::TO_CURRENT,
 ];
 
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     checks::check(options)?;
-    let done = execute(options, &shared::connection(options)?).await;
-    done.or_else(|error| print_failure(KIND, error).map(|()| ExitCode::SUCCESS))
+    finish(KIND, options, execute(options, &shared::connection(options)?).await)
 }
 
-async fn execute(options: &Options, connection: &Connection) -> Result<ExitCode> {
+async fn execute(options: &Options, connection: &Connection) -> Result<()> {
     let brokers = &mut Brokers::reach(connection).await?;
     if options.has("reset-offsets") {
-        return offsets::reset(options, brokers).await;
-    }
-    if options.has("list") {
-        list(KIND, options, brokers).await?;
+        offsets::reset(options, brokers).await
+    } else if options.has("list") {
+        list(KIND, options, brokers).await
     } else if options.has("delete-offsets") {
-        offsets::delete(options, brokers).await?;
+        offsets::delete(options, brokers).await
     } else if options.has("describe") {
-        describe::describe(&KIND.selected(options, brokers).await?, options, brokers).await?;
+        describe::describe(&KIND.selected(options, brokers).await?, options, brokers).await
     } else {
         let groups = KIND.selected(options, brokers).await?;
-        delete_groups(KIND, &groups, brokers).await?.print(KIND)?;
+        let deletion = delete_groups(KIND, &groups, brokers).await?;
+        deletion.print(KIND)?;
+        ensure_complete(deletion.is_complete())
     }
-    Ok(ExitCode::SUCCESS)
 }

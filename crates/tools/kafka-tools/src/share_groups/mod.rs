@@ -1,6 +1,6 @@
 //! `kafka-share-groups` (`ShareGroupCommand`).
 //!
-//! Like Apache Kafka's tool, this tool prints most errors of the cluster to standard output, and still exits with 0.
+//! Like Apache Kafka's tool, this tool prints most errors of the cluster to standard output.
 
 mod checks;
 mod command;

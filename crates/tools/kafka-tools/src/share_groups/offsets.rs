@@ -1,26 +1,26 @@
 //! `kafka-share-groups --reset-offsets` and `--delete-offsets`.
 
 use std::collections::BTreeSet;
-use std::process::ExitCode;
 
 use admin::brokers::Brokers;
 use admin::error_advice::{Refusal, is_refused_with};
-use admin::groups::{alter_share_offsets, delete_share_offsets, describe_share_group, share_offsets};
+use admin::groups::{alter_share_offsets, delete_share_offsets, describe_share_group, share_offsets, start_offsets};
 use admin::printable::printable;
 use anyhow::{Error, Result};
-use terminal::output::{note, write_line};
+use terminal::output::note;
 use types::ErrorCode;
 
 use crate::group_tools::delete_offsets::{OF_GROUP, OF_PARTITION};
-use crate::group_tools::failure::{is_unknown_group, print_error};
+use crate::group_tools::failure::{ensure_complete, is_unknown_group, print_error};
 use crate::group_tools::listing::GroupType;
-use crate::group_tools::reset::{self, Offsets, Reset};
+use crate::group_tools::reset::{self, Offsets, Reset, export, is_missed};
 use crate::group_tools::reset_plan::Plan;
 use crate::toolkit::columns::{Width, table};
 use crate::toolkit::kafka_words::{exception_of, message_of};
 use crate::toolkit::options::Options;
+use crate::toolkit::report::write_line;
 
-pub(super) async fn reset(options: &Options, brokers: &mut Brokers) -> Result<ExitCode> {
+pub(super) async fn reset(options: &Options, brokers: &mut Brokers) -> Result<()> {
     let group = options.value("group")?.unwrap_or_default();
     let obstacle = match describe_share_group(brokers, group).await {
         Ok(found) if matches!(found.group_state.as_str(), "Empty" | "Dead") => None,
@@ -29,24 +29,31 @@ pub(super) async fn reset(options: &Options, brokers: &mut Brokers) -> Result<Ex
     };
     if let Some(obstacle) = obstacle {
         note(&obstacle);
-        return Ok(ExitCode::FAILURE);
+        return ensure_complete(false);
     }
-    let all = if options.has("topic") {
-        None
+    // Unlike `share_offsets`, this fails if a partition's state can't be read, instead of leaving the partition out.
+    let current = if options.has_any(&["all-topics", "to-current"]) {
+        start_offsets(brokers, group).await?
     } else {
+        Offsets::new()
+    };
+    let all = if options.has("all-topics") {
         Some(share_offsets(brokers, group).await?)
+    } else {
+        None
     };
     let mut reset = Reset::new(options, brokers).await?;
     let places = reset.places("topic", all.as_ref())?;
-    let offsets = reset.offsets(group, &places, &Offsets::new()).await?;
-    if options.has("execute") {
-        alter_share_offsets(brokers, group, &offsets).await?;
+    let offsets = reset.offsets(group, &places, &current).await?;
+    let (mut plan, is_missed) = (Plan::new(), is_missed(options, group, &offsets));
+    if !is_missed {
+        if options.has("execute") {
+            alter_share_offsets(brokers, group, &offsets).await?;
+        }
+        plan.insert(group.to_owned(), offsets);
     }
-    write_line(&reset::table(
-        &Plan::from([(group.to_owned(), offsets)]),
-        GroupType::Share,
-    ))?;
-    Ok(ExitCode::SUCCESS)
+    write_line(&export(options, &plan).unwrap_or_else(|| reset::table(&plan, GroupType::Share)))?;
+    ensure_complete(!is_missed)
 }
 
 pub(super) async fn delete(options: &Options, brokers: &mut Brokers) -> Result<()> {
@@ -76,5 +83,6 @@ pub(super) async fn delete(options: &Options, brokers: &mut Brokers) -> Result<(
     write_line(&format!(
         "\n{}",
         table([("TOPIC", Width::Fit(15)), ("STATUS", Width::Fixed(0))], rows)
-    ))
+    ))?;
+    ensure_complete(topics.iter().all(|topic| error_of(topic).is_none()))
 }

@@ -8,18 +8,18 @@ use admin::error_advice::is_refused_with;
 use admin::groups::{commit_offsets, describe_streams_group};
 use admin::printable::printable;
 use anyhow::Result;
-use terminal::output::write_line;
 use types::ErrorCode;
 
 use super::command::KIND;
 use super::topics::{self, input_topics, internal_topics};
 use crate::group_tools::delete_groups::{delete_groups, quoted};
 use crate::group_tools::delete_offsets::delete_offsets;
-use crate::group_tools::failure::{is_unknown_group, print_error, wrapped};
-use crate::group_tools::reset::{Offsets, Reset, committed, export, is_inactive, table};
+use crate::group_tools::failure::{ensure_complete, is_unknown_group, print_error, wrapped};
+use crate::group_tools::reset::{Offsets, Reset, committed, export, is_inactive, is_missed, table};
 use crate::group_tools::reset_plan::Plan;
 use crate::toolkit::kafka_words::exception_of;
 use crate::toolkit::options::Options;
+use crate::toolkit::report::write_line;
 
 pub(super) async fn reset(
     groups: &[String],
@@ -27,24 +27,28 @@ pub(super) async fn reset(
     brokers: &mut Brokers,
     connection: &Connection,
 ) -> Result<()> {
-    let mut plan = Plan::new();
+    let (mut plan, mut is_complete) = (Plan::new(), true);
     for group in groups {
         let described = describe_streams_group(brokers, group).await.map_err(wrapped);
         let is_known = described.is_ok();
         let mut offsets = Offsets::new();
         if is_inactive(group, described.map(|found| found.group_state.to_string()))? {
             offsets = new_offsets(group, options, brokers).await?;
+            is_complete &= !is_missed(options, group, &offsets);
+        } else {
+            is_complete = false;
         }
         // Unlike Kafka's tool, this one keeps the state of an application whose offsets it hasn't reset.
         if options.has("execute") && !offsets.is_empty() {
             commit_offsets(brokers, group, &offsets).await?;
             if is_known {
-                delete_after_reset(group, options, brokers, connection).await?;
+                is_complete &= delete_after_reset(group, options, brokers, connection).await?;
             }
         }
         plan.insert(group.clone(), offsets);
     }
-    write_line(&export(options, &plan).unwrap_or_else(|| table(&plan, KIND)))
+    write_line(&export(options, &plan).unwrap_or_else(|| table(&plan, KIND)))?;
+    ensure_complete(is_complete)
 }
 
 async fn new_offsets(group: &str, options: &Options, brokers: &mut Brokers) -> Result<Offsets> {
@@ -74,19 +78,20 @@ async fn input_offsets(group: &str, brokers: &mut Brokers) -> Result<Offsets> {
     Ok(offsets)
 }
 
+/// Returns whether all topics were deleted.
 async fn delete_after_reset(
     group: &str,
     options: &Options,
     brokers: &mut Brokers,
     connection: &Connection,
-) -> Result<()> {
+) -> Result<bool> {
     let names = if options.has("delete-all-internal-topics") {
         internal_topics(&describe_streams_group(brokers, group).await?)?
     } else {
         options.values("delete-internal-topic").map(str::to_owned).collect()
     };
     let Some((_, error)) = topics::delete(&names, connection).await?.into_iter().next() else {
-        return Ok(());
+        return Ok(true);
     };
     let reason = if is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) {
         "because the topics do not exist.".to_owned()
@@ -96,7 +101,8 @@ async fn delete_after_reset(
     print_error(&format!(
         "Deleting internal topics for group '{}' failed {reason}",
         printable(group)
-    ))
+    ))?;
+    Ok(false)
 }
 
 pub(super) async fn delete_input_offsets(
@@ -154,10 +160,11 @@ pub(super) async fn delete(
             "Deletion of associated internal topics of the streams groups ({groups}) was successful."
         ))?;
     }
-    failures.iter().try_for_each(|(group, error)| {
+    for (group, error) in &failures {
         let reason = exception_of(error);
         write_line(&format!(
             "* Internal topics of the streams group '{group}' could not be deleted due to: {reason}"
-        ))
-    })
+        ))?;
+    }
+    ensure_complete(deletion.is_complete() && failures.is_empty())
 }

@@ -13,6 +13,8 @@ const INPUT_TOPICS: [&str; 2] = ["all-input-topics", "input-topic"];
 pub(super) fn check(options: &Options) -> Result<()> {
     options.require(&["bootstrap-server"])?;
     check_views(options)?;
+    options.only_with(&["topology"], &["describe"])?;
+    options.forbid("topology", &["members", "offsets", "state"])?;
     for action in ["describe", "delete", "reset-offsets"] {
         takes_one_of(options, action, &["all-groups", "group"])?;
     }

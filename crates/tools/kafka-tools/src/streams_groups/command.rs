@@ -6,8 +6,8 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use anyhow::Result;
 
-use super::{changes, checks, describe};
-use crate::group_tools::failure::print_failure;
+use super::{changes, checks, describe, topology};
+use crate::group_tools::failure::finish;
 use crate::group_tools::listing::{GroupType, list};
 use crate::group_tools::options as shared;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
@@ -42,6 +42,10 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     shared::TIMEOUT,
     shared::MEMBERS,
     shared::OFFSETS,
+    flag(
+        "topology",
+        "Describe the topology, if the cluster stores its description.",
+    ),
     shared::VERBOSE,
     shared::STATE,
     shared::DRY_RUN,
@@ -59,10 +63,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
 
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     checks::check(options)?;
-    match execute(options, &shared::connection(options)?).await {
-        Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) => print_failure(KIND, error).map(|()| ExitCode::FAILURE),
-    }
+    finish(KIND, options, execute(options, &shared::connection(options)?).await)
 }
 
 async fn execute(options: &Options, connection: &Connection) -> Result<()> {
@@ -71,7 +72,9 @@ async fn execute(options: &Options, connection: &Connection) -> Result<()> {
         return list(KIND, options, brokers).await;
     }
     let groups = KIND.selected(options, brokers).await?;
-    if options.has("describe") {
+    if options.has("topology") {
+        topology::describe(&groups, brokers).await
+    } else if options.has("describe") {
         describe::describe(&groups, options, brokers).await
     } else if options.has("reset-offsets") {
         changes::reset(&groups, options, brokers, connection).await

@@ -124,6 +124,7 @@ fn state_table(group: &DescribedGroup, coordinator: String, verbose: bool) -> St
     let columns = [
         ("GROUP", Fit(15)),
         ("COORDINATOR (ID)", Fit(25)),
+        ("ASSIGNOR", Fit(15)),
         ("STATE", Fixed(25)),
         ("GROUP-EPOCH", Fixed(15).only_if(verbose)),
         ("TARGET-ASSIGNMENT-EPOCH", Fixed(25).only_if(verbose)),
@@ -132,6 +133,7 @@ fn state_table(group: &DescribedGroup, coordinator: String, verbose: bool) -> St
     let row = [
         group.group_id.to_string(),
         coordinator,
+        group.assignor_name.as_deref().unwrap_or_default().to_owned(),
         group.group_state.to_string(),
         group.group_epoch.to_string(),
         group.assignment_epoch.to_string(),

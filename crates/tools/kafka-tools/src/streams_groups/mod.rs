@@ -5,5 +5,6 @@ mod checks;
 mod command;
 mod describe;
 mod topics;
+mod topology;
 
 pub(super) use command::{OPTIONS, run};

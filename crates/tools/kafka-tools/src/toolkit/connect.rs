@@ -78,6 +78,8 @@ pub(crate) fn connection_with(options: &Options, old_names: &[&str]) -> Result<C
 /// Reads the request timeout. Apart from TLS and SASL, it is the only supported property of Kafka's admin client.
 fn timeout_of(properties: &Properties) -> Result<Duration> {
     let mut timeout = REQUEST_TIMEOUT;
+    // `kafka-metadata-quorum add-controller` takes the whole configuration of a node.
+    let is_of_node = properties.get("process.roles").is_some();
     for (key, value) in properties.iter() {
         match key {
             "request.timeout.ms" => {
@@ -87,7 +89,7 @@ fn timeout_of(properties: &Properties) -> Result<Duration> {
                     .with_context(|| format!("{key}={value} isn't a number"))?;
                 timeout = Duration::from_millis(millis);
             }
-            _ if command_config::reads(key) => {}
+            _ if is_of_node || command_config::reads(key) => {}
             _ => note(&format!(
                 "warning: {} has no effect in this tool and is ignored",
                 config::shown_key(key)

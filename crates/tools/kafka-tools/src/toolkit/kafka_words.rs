@@ -5,10 +5,11 @@ use std::process::ExitCode;
 
 use admin::error_advice::{CONNECT_ADVICE, Refusal};
 use anyhow::{Error, Result};
-use terminal::output::{note, write_line};
+use terminal::output::note;
 use types::ErrorCode;
 
 use super::options::UsageError;
+use super::report::write_line;
 
 /// The message of Java's exception: the broker's message if there is one, else the default message of the error code.
 pub(crate) fn message_of(error: &Error) -> String {

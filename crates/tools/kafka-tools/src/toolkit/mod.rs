@@ -2,7 +2,7 @@
 //!
 //! * `options`, `principals`, `topic_filter`: the command line and the formats of its values.
 //! * `connect`, `client_properties`, `share_member`: the connection to a cluster, for admin requests and for clients.
-//! * `columns`, `csv`, `kafka_words`: tables, CSV and error messages, as Kafka's tools print them.
+//! * `columns`, `csv`, `kafka_words`, `report`: tables, CSV and error messages, as Kafka's tools print them.
 
 pub(super) mod client_properties;
 pub(super) mod columns;
@@ -11,5 +11,6 @@ pub(super) mod csv;
 pub(super) mod kafka_words;
 pub(super) mod options;
 pub(super) mod principals;
+pub(super) mod report;
 pub(super) mod share_member;
 pub(super) mod topic_filter;

@@ -73,6 +73,19 @@ impl OptionSpec {
     }
 }
 
+/// A word such as `describe` that chooses a tool's action.
+#[derive(Debug)]
+pub(crate) struct Subcommand<T> {
+    action: T,
+    name: &'static str,
+    options: &'static [&'static str],
+}
+
+/// A subcommand with the options that not all others take.
+pub(crate) const fn subcommand<T>(action: T, name: &'static str, options: &'static [&'static str]) -> Subcommand<T> {
+    Subcommand { action, name, options }
+}
+
 /// The options that every tool accepts.
 const COMMON: [OptionSpec; 2] = [
     flag("help", "Print usage information.").or("h"),
@@ -197,6 +210,19 @@ impl Options {
     /// The arguments that aren't options.
     pub(crate) fn words(&self) -> &[String] {
         &self.words
+    }
+
+    /// The subcommand, which must be one of `all`. Each comes with its own options, and those of the others are refused.
+    pub(crate) fn subcommand<T: Copy>(&self, all: &[Subcommand<T>]) -> Result<T> {
+        let Some(chosen) = all.iter().find(|command| self.words == [command.name]) else {
+            let names: Vec<&str> = all.iter().map(|command| command.name).collect();
+            return Err(UsageError::of(format!("give one of the commands {}", names.join(", "))));
+        };
+        let mut names = all.iter().flat_map(|command| command.options);
+        match names.find(|name| self.has(name) && !chosen.options.contains(name)) {
+            Some(name) => Err(UsageError::of(format!("unrecognized arguments: '--{name}'"))),
+            None => Ok(chosen.action),
+        }
     }
 
     /// The original command line.
@@ -374,6 +400,15 @@ mod tests {
         let options = parse("describe --list -- --topic").unwrap();
         assert_eq!(options.words(), ["describe", "--topic"]);
         assert_eq!(options.line(), "describe --list -- --topic");
+    }
+
+    #[test]
+    fn a_subcommand_takes_no_option_of_another() {
+        let all = [subcommand(1, "show", &["state"]), subcommand(2, "move", &["shift-by"])];
+        let chosen = |line| parse(line).unwrap().subcommand(&all).map_err(|error| error.to_string());
+        assert_eq!(chosen("--topic a move --shift-by 1"), Ok(2));
+        assert_eq!(chosen("move --state").unwrap_err(), "unrecognized arguments: '--state'");
+        assert_eq!(chosen("show move").unwrap_err(), "give one of the commands show, move");
     }
 
     #[test]

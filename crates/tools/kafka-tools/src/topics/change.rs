@@ -8,7 +8,7 @@ use admin::message_fields::topic_name;
 use admin::topics::{creatable_topic, delete_topics, deletion_warning, describe_topics};
 use anyhow::{Context as _, Result, bail};
 use config::topic_keys::topic_key;
-use terminal::output::{note, write_line};
+use terminal::output::note;
 use types::ErrorCode;
 use wire::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use wire::messages::create_topics_request::CreatableReplicaAssignment;
@@ -16,6 +16,7 @@ use wire::messages::{BrokerId, CreatePartitionsRequest, CreateTopicsRequest};
 
 use super::listing::existing;
 use crate::toolkit::options::Options;
+use crate::toolkit::report::write_line;
 
 /// Parses `--replica-assignment`, as in `1:2:3,2:3:1`, into the brokers of each partition.
 fn replica_assignment(options: &Options) -> Result<Vec<Vec<i32>>> {

@@ -11,7 +11,7 @@ use terminal::output::write_line;
 use super::{coordinators, hanging, producers};
 use crate::toolkit::columns::tabbed;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::toolkit::options::{OptionSpec, Options, UsageError, value};
+use crate::toolkit::options::{OptionSpec, Options, Subcommand, UsageError, subcommand, value};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
@@ -50,17 +50,17 @@ enum Command {
 
 /// Each command with its name and its own options.
 #[rustfmt::skip]
-const COMMANDS: [(Command, &str, &[&str]); 6] = [
-    (Command::List, "list", &["duration-filter", "transactional-id-pattern"]),
-    (Command::Describe, "describe", &["transactional-id"]),
-    (Command::DescribeProducers, "describe-producers", &["topic", "partition", "broker-id"]),
-    (Command::Abort, "abort", &["topic", "partition", "start-offset", "producer-id", "producer-epoch", "coordinator-epoch"]),
-    (Command::FindHanging, "find-hanging", &["topic", "partition", "broker-id", "max-transaction-timeout"]),
-    (Command::ForceTerminate, "forceTerminateTransaction", &["transactionalId"]),
+const COMMANDS: [Subcommand<Command>; 6] = [
+    subcommand(Command::List, "list", &["duration-filter", "transactional-id-pattern"]),
+    subcommand(Command::Describe, "describe", &["transactional-id"]),
+    subcommand(Command::DescribeProducers, "describe-producers", &["topic", "partition", "broker-id"]),
+    subcommand(Command::Abort, "abort", &["topic", "partition", "start-offset", "producer-id", "producer-epoch", "coordinator-epoch"]),
+    subcommand(Command::FindHanging, "find-hanging", &["topic", "partition", "broker-id", "max-transaction-timeout"]),
+    subcommand(Command::ForceTerminate, "forceTerminateTransaction", &["transactionalId"]),
 ];
 
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
-    let command = command_of(options)?;
+    let command = options.subcommand(&COMMANDS)?;
     let connection = connection(options)?;
     let brokers = &mut Brokers::reach(&connection).await?;
     let done = match command {
@@ -76,18 +76,6 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         // goes to standard error, and only standard output must match Kafka's tool (TOOL-2).
         Err(error) if error.is::<Refusal>() => Err(anyhow!("{error:#}")),
         done => done.map(|()| ExitCode::SUCCESS),
-    }
-}
-
-fn command_of(options: &Options) -> Result<Command> {
-    let Some((command, _, own)) = COMMANDS.iter().find(|(_, name, _)| options.words() == [*name]) else {
-        let names = COMMANDS.map(|(_, name, _)| name).join(", ");
-        return Err(UsageError::of(format!("kafka-transactions takes one of {names}")));
-    };
-    let mut all = COMMANDS.iter().flat_map(|(_, _, names)| *names);
-    match all.find(|name| options.has(name) && !own.contains(name)) {
-        Some(name) => Err(UsageError::of(format!("unrecognized arguments: '--{name}'"))),
-        None => Ok(*command),
     }
 }
 

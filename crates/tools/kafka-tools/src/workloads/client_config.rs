@@ -5,11 +5,11 @@ use std::time::Duration;
 use admin::connection::Connection;
 use anyhow::{Context as _, Result, ensure};
 use rdkafka::config::ClientConfig;
-use terminal::output::write_line;
 use tokio::runtime::Runtime;
 
 use crate::toolkit::client_properties;
 use crate::toolkit::options::{OptionSpec, Options, value};
+use crate::toolkit::report::write_line;
 
 /// The default `max.block.ms` of Kafka's producer.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);

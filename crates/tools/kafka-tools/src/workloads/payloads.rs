@@ -1,12 +1,13 @@
-//! The values that `kafka-producer-perf-test` sends.
+//! The keys and values that `kafka-producer-perf-test` sends.
 
 use admin::text_files::read_text;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use rand::RngExt as _;
+use rand::rngs::StdRng;
 use regex::Regex;
-use terminal::output::write_line;
 
 use crate::toolkit::options::Options;
+use crate::toolkit::report::write_line;
 
 /// librdkafka's largest `message.max.bytes`.
 pub(super) const MAX_RECORD_BYTES: usize = 1_000_000_000;
@@ -41,18 +42,49 @@ impl Payloads {
         Ok(Self::OneOf(payloads))
     }
 
-    pub(super) fn make(&mut self, number: u64) -> &[u8] {
+    pub(super) fn make(&mut self, number: u64, random: &mut StdRng) -> &[u8] {
         match self {
             Self::Letters(bytes) => {
-                rand::rng().fill(&mut bytes[..]);
+                random.fill(&mut bytes[..]);
                 bytes.iter_mut().for_each(|byte| *byte = b'A' + *byte % 26);
                 bytes
             }
-            Self::OneOf(payloads) => payloads[rand::random_range(0..payloads.len())].as_bytes(),
+            Self::OneOf(payloads) => payloads[random.random_range(0..payloads.len())].as_bytes(),
             Self::Monotonic(text) => {
                 *text = number.to_string();
                 text.as_bytes()
             }
+        }
+    }
+}
+
+/// The keys, which are numbers below a limit.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Keys {
+    None,
+    InTurn(u64),
+    Random(u64),
+}
+
+impl Keys {
+    pub(super) fn of(options: &Options) -> Result<Self> {
+        let distribution = options.value("key-distribution")?.unwrap_or("none");
+        Ok(match (distribution, options.number("record-key-range")?) {
+            (_, Some(0)) => bail!("--record-key-range should be greater than zero."),
+            ("none", None) => Self::None,
+            ("range", Some(limit)) => Self::InTurn(limit),
+            ("random", Some(limit)) => Self::Random(limit),
+            _ => bail!(
+                "--key-distribution should be 'range' or 'random' with --record-key-range, and 'none' without it."
+            ),
+        })
+    }
+
+    pub(super) fn make(self, number: u64, random: &mut StdRng) -> Option<String> {
+        match self {
+            Self::None => None,
+            Self::InTurn(limit) => Some((number % limit).to_string()),
+            Self::Random(limit) => Some(random.random_range(0..limit).to_string()),
         }
     }
 }

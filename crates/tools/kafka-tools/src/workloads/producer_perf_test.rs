@@ -6,17 +6,20 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use parking_lot::Mutex;
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
 use rdkafka::producer::BaseRecord;
-use terminal::output::{note, write_line};
+use terminal::output::note;
 use tokio::runtime::Runtime;
 
 use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};
 use super::latencies::Latencies;
-use super::payloads::Payloads;
+use super::payloads::{Keys, Payloads};
 use super::sender::{Outcome, Sender, throttle};
 use super::transactions::Transactions;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, old_command_config};
 use crate::toolkit::options::{OptionSpec, Options, flag, several, value};
+use crate::toolkit::report::write_line;
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
@@ -28,6 +31,17 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value("payload-file", "file", "Send random lines of this file."),
     value("payload-delimiter", "regex", "Split the file here, not at line ends."),
     flag("payload-monotonic", "Send increasing numbers."),
+    value(
+        "key-distribution",
+        "kind",
+        "none, the default, range for keys in turn, or random.",
+    ),
+    value("record-key-range", "count", "The number of different keys, from 0."),
+    value(
+        "random-seed",
+        "number",
+        "The seed of random keys and values. Default: 0.",
+    ),
     value("warmup-records", "count", "Add a summary without these first records."),
     value("reporting-interval", "ms", "The time between reports. Default: 5000."),
     several("command-property", "key=value", "Properties of the producer."),
@@ -61,6 +75,8 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     );
     ensure!(warmup < count, "--warmup-records should be fewer than --num-records.");
     ensure!(!interval.is_zero(), "--reporting-interval should be greater than zero.");
+    let keys = Keys::of(options)?;
+    let mut random = StdRng::seed_from_u64(options.number("random-seed")?.map_or(0, i64::cast_unsigned));
     let mut payloads = Payloads::of(options)?;
     deprecated(options, "producer-props", "command-property")?;
     deprecated(options, "producer.config", "command-config")?;
@@ -106,13 +122,15 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         if let Some(transactions) = &mut transactions {
             transactions.before_record(&sender)?;
         }
-        let payload = payloads.make(number);
+        let (payload, key) = (payloads.make(number, &mut random), keys.make(number, &mut random));
         let sent = Sent {
             at: Instant::now(),
             bytes: payload.len() as u64,
             is_steady: warmup > 0 && number >= warmup,
         };
-        sender.send(BaseRecord::with_opaque_to(topic, Box::new(sent)).payload(payload));
+        let mut record = BaseRecord::with_opaque_to(topic, Box::new(sent)).payload(payload);
+        record.key = key.as_deref().map(str::as_bytes);
+        sender.send(record);
     }
     if transactions.is_some() {
         sender.commit_transaction()?;
@@ -123,9 +141,11 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     if warmup > 0 {
         write_line(&stats.steady.summary("steady state records"))?;
     }
-    if stats.failed > 0 {
-        note(&format!("{} of {count} records were not delivered", stats.failed));
-    }
+    ensure!(
+        stats.failed == 0,
+        "{} of {count} records were not delivered",
+        stats.failed
+    );
     Ok(ExitCode::SUCCESS)
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use admin::json_text::object;
@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, Rebalance};
 use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use terminal::output::note;
 use terminal::stop_signal::StopSignal;
 use tokio::runtime::Runtime;
 
@@ -36,6 +37,11 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value("max-messages", "count", "The number of records. Default: no limit."),
     value("reset-policy", "policy", "earliest, the default, latest or none."),
     flag("enable-autocommit", "Commit in the background, without events."),
+    value(
+        "close-timeout",
+        "ms",
+        "How long leaving the group may take. Default: 30000.",
+    ),
     flag("verbose", "Print each record."),
     old_command_config("consumer.config", "file"),
 ];
@@ -44,6 +50,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     options.require(&["bootstrap-server", "topic", "group-id"])?;
     let topic = options.value("topic")?.unwrap_or_default();
     let mut left = options.limit::<i32>("max-messages")?.unwrap_or(u64::MAX);
+    let close_timeout = Duration::from_millis(options.number("close-timeout")?.unwrap_or(30_000));
     deprecated(options, "consumer.config", "command-config")?;
     let (connection, config) = properties(options)?.reach(runtime)?;
     let signal = StopSignal::listen()?;
@@ -79,7 +86,12 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     if code.is_some() {
         print(event("shutdown_requested"))?;
     }
-    drop(consumer);
+    // Dropping a consumer waits without a limit, and the channel closes after it.
+    let (closing, closed) = mpsc::channel::<()>();
+    std::thread::spawn(move || drop((consumer, closing)));
+    if closed.recv_timeout(close_timeout) == Err(mpsc::RecvTimeoutError::Timeout) {
+        note("warning: the consumer hasn't left its group within --close-timeout");
+    }
     print(event("shutdown_complete"))?;
     if code.is_none() {
         print(event("shutdown_requested"))?;

@@ -89,7 +89,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
             .with("target_throughput", rate)
             .with("avg_throughput", acked as f64 / began.elapsed().as_secs_f64()),
     )?;
-    Ok(signal.exit_code().map_or(ExitCode::SUCCESS, ExitCode::from))
+    Ok(ExitCode::from(signal.exit_code().unwrap_or(u8::from(acked < sent))))
 }
 
 #[derive(Default)]

@@ -1,7 +1,8 @@
 //! Reads records from the lines of standard input, byte for byte.
 //!
-//! A byte-order mark at the start isn't part of the first record. That of UTF-16 is refused, because splitting the
-//! input at the byte 0x0a would corrupt it. UTF-16 isn't converted either, because records may hold any bytes.
+//! A byte-order mark at the start isn't part of the first record, unless the caller keeps it. That of UTF-16 is refused,
+//! because splitting the input at the byte 0x0a would corrupt it. UTF-16 isn't converted either, because records may
+//! hold any bytes.
 
 use std::io::BufRead;
 
@@ -15,12 +16,26 @@ use crate::output::note;
 pub struct InputLines<R> {
     input: R,
     number: u64,
+    keeps_mark: bool,
 }
 
 impl<R: BufRead> InputLines<R> {
     /// A reader at the start of the input.
     pub fn new(input: R) -> Self {
-        Self { input, number: 0 }
+        Self {
+            input,
+            number: 0,
+            keeps_mark: false,
+        }
+    }
+
+    /// Leaves the byte-order mark of UTF-8 in the first line.
+    #[must_use]
+    pub fn keeping_mark(self) -> Self {
+        Self {
+            keeps_mark: true,
+            ..self
+        }
     }
 
     /// The next line and its number, counted from 1. The line has no line feed and no carriage return at its end.
@@ -38,8 +53,10 @@ impl<R: BufRead> InputLines<R> {
                 encoding == UTF_8,
                 "standard input begins like UTF-16: convert it, as in `iconv -f UTF-16 -t UTF-8 FILE | ...`"
             );
-            line.drain(..mark_length);
-            note("the byte-order mark at the start of standard input is left out of the first record");
+            if !self.keeps_mark {
+                line.drain(..mark_length);
+                note("the byte-order mark at the start of standard input is left out of the first record");
+            }
         }
         line.pop_if(|last| *last == b'\r');
         self.number += 1;

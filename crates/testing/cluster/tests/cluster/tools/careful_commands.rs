@@ -124,7 +124,9 @@ fn names_are_escaped(cluster: &Cluster) {
         "acl list",
         "acl check ODD read --group ODD",
     ] {
-        let text = run(cluster, line, 0).concat();
+        // The group has a member, so it can't be changed.
+        let is_refused = line.contains("--delete") || line.contains("--reset-offsets");
+        let text = run(cluster, line, i32::from(is_refused)).concat();
         let is_harmless = !text.contains(['\u{1b}', '\u{9b}']) && !text.contains("\nROW");
         assert!(text.contains(SHOWN) && is_harmless, "{line}: {text:?}");
     }

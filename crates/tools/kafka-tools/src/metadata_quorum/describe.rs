@@ -1,6 +1,5 @@
-//! `kafka-metadata-quorum` (`MetadataQuorumCommand`). Only its subcommand `describe` is supported.
+//! `kafka-metadata-quorum describe`.
 
-use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use admin::brokers::describe_cluster;
@@ -12,36 +11,10 @@ use types::DirectoryId;
 use wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 
 use crate::toolkit::columns::tabbed;
-use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::connect::connection;
+use crate::toolkit::options::Options;
 
-pub(super) const OPTIONS: &[OptionSpec] = &[
-    BOOTSTRAP_SERVER,
-    BOOTSTRAP_CONTROLLER,
-    COMMAND_CONFIG,
-    flag("status", "describe: a summary."),
-    flag("replication", "describe: all replicas."),
-    flag(
-        "human-readable",
-        "describe --replication: print times as \"500 ms ago\".",
-    ),
-    value("controller-id", "id", "Not supported.").or("i"),
-    value("controller-directory-id", "id", "Not supported.").or("d"),
-    flag("dry-run", "Not supported."),
-];
-
-pub(super) async fn run(options: &Options) -> Result<ExitCode> {
-    match options.words() {
-        [command] if command == "describe" => {}
-        [] => {
-            return Err(UsageError::of(
-                "too few arguments: kafka-metadata-quorum needs the subcommand describe",
-            ));
-        }
-        [command, ..] => {
-            bail!("{command} is not supported by klamm's kafka-metadata-quorum: see `klamm quorum --help`")
-        }
-    }
+pub(super) async fn describe(options: &Options) -> Result<()> {
     let human_readable = options.has("human-readable");
     let (status, replication) = (options.has("status"), options.has("replication"));
     match (status, replication) {
@@ -62,7 +35,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
         let id = describe_cluster(&mut cluster, false).await?.cluster_id;
         write_line(&status_lines(&id, &quorum, &nodes)?)?;
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 fn leader(quorum: &PartitionData) -> Result<&ReplicaState> {

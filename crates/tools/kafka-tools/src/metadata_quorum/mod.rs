@@ -1,0 +1,7 @@
+//! `kafka-metadata-quorum` (`MetadataQuorumCommand`).
+
+mod command;
+mod controllers;
+mod describe;
+
+pub(super) use command::{OPTIONS, run};
