@@ -6,7 +6,7 @@
   <version>1</version>
   <packaging>pom</packaging>
   <properties>
-    <kafka.version>4.3.1</kafka.version>
+    <kafka.version>4.4.0</kafka.version>
   </properties>
   <dependencies>
     <dependency>
@@ -21,7 +21,7 @@
     </dependency>
   </dependencies>
   <profiles>
-    <!-- Absent from Maven Central for 4.4.0, whose broker is there: BROKER_VERSION in kafka.sh leaves it out. -->
+    <!-- BROKER_VERSION in kafka.sh leaves it out, because old releases have their tools in the broker's jar. -->
     <profile>
       <id>tools</id>
       <activation>

@@ -14,7 +14,7 @@ step() { # step COMMAND..
 }
 clients() { bash "$here/$1" prepare; } # clients SCRIPT
 tools() { jars tools "$TOOLS_VERSION" tools; }
-apache_kafka() { BROKER_VERSION=$CLIENTS_VERSION with_maven bash "$here/../chaos/kafka.sh" "$COMPAT_HOME" java; }
+apache_kafka() { with_maven bash "$here/../chaos/kafka.sh" "$COMPAT_HOME" java; }
 
 for part in "$@"; do
   case $part in
@@ -25,7 +25,7 @@ for part in "$@"; do
     java) for version in "$CLIENTS_VERSION" "${share_versions[@]}" "${old_versions[@]}"; do step jars clients "$version"; done ;;
     log-dirs | overtaking) step jars clients "$CLIENTS_VERSION" ;;
     streams) for version in "$TOOLS_VERSION" "${old_versions[@]}"; do step jars streams "$version" streams; done ;;&
-    streams) [ -n "${QUICK:-}" ] || step jars streams "$CLIENTS_VERSION" streams ;;&
+    streams) [ -n "${QUICK:-}" ] || step jars streams "${share_versions[0]}" streams ;;&
     side-by-side) [ -n "${QUICK:-}" ] || step jars streams "$TOOLS_VERSION" streams ;;&
     connect) step jars connect "$TOOLS_VERSION" connect ;;&
     security)

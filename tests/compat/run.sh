@@ -6,8 +6,8 @@
 # run.sh --prepare [--quick] [PART..]  only downloads and builds the clients; needs no binary of Klamm
 #
 # * kcat      kcat: every codec, keys, groups            * python   confluent-kafka 2.16 and 2.0, kafka-python, aiokafka
-# * java      kafka-clients 4.4.0, 3.9.1 and 2.8.2         tools    kafka-topics, -console-producer, -console-consumer … 4.3.1
-# * streams   Kafka Streams 4.3.1, 3.9.1 and 2.8.2         connect  Kafka Connect 4.3.1, standalone and distributed
+# * java      kafka-clients 4.4.0, 3.9.1 and 2.8.2         tools    kafka-topics, -console-producer, -console-consumer … 4.4.0
+# * streams   Kafka Streams 4.4.0, 4.3.1, 3.9.1 and 2.8.2  connect  Kafka Connect 4.4.0, standalone and distributed
 # * go        franz-go, sarama, kafka-go                   node     kafkajs, @platformatic/kafka, kafka-javascript
 #   old       kcat's checks with librdkafka 1.9.2          rust     rskafka
 #             java, go and python include the share consumers; java also runs those of 4.1 to 4.3

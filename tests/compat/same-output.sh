@@ -14,7 +14,7 @@ normalise=$java_folder/../tools-normal.py
 # python3 can be a version manager's script, which takes longer than the program.
 python=$(python3 -c 'import sys; print(sys.executable)')
 
-# same [--sorted] [--json] [--no-trace] [--quorum] [--features] [--measured] [--tokens] [--only=RE] [--input FILE] CLASS NAME ARGUMENT..:
+# same [--sorted] [--json] [--no-trace] [--quorum] [--measured] [--tokens] [--only=RE] [--input FILE] CLASS NAME ARGUMENT..:
 # runs and compares both tools.
 # `between` runs after Kafka's tool. It can wait for an operation that must be complete before Klamm's tool runs.
 between=true
@@ -23,7 +23,7 @@ same() {
   skipped_in=
   while true; do
     case $1 in
-      --sorted | --json | --no-trace | --quorum | --features | --measured | --tokens | --only=*) normal+=("$1") && shift ;;
+      --sorted | --json | --no-trace | --quorum | --measured | --tokens | --only=*) normal+=("$1") && shift ;;
       --input) input=$2 && shift 2 ;;
       *) break ;;
     esac
@@ -48,12 +48,20 @@ same() {
       portable <"$WORK/klamm.normal" >"$WORK/klamm.portable" && mv "$WORK"/klamm.{portable,normal} || return
       ;;
   esac
+  ! $has_failed_change || sed -i '$s/^exit code 0$/exit code 1/' "$WORK/java.normal"
   cmp -s "$WORK/java.normal" "$WORK/klamm.normal" && return
   echo "$name $*: lines with < are of Kafka's tool, with > of Klamm's"
   [ "$TOOLS_MODE" != replay ] || echo "Kafka's lines are recorded. If the broker's answer has changed on purpose, $how_to_record"
   diff "$WORK/java.normal" "$WORK/klamm.normal"
   head -n 5 "$WORK/klamm.err"
   return 1
+}
+
+# failing COMMAND..: for a change that fails. Klamm's tool must exit with 1, although Kafka's exits with 0.
+has_failed_change=false
+failing() {
+  local has_failed_change=true
+  "$@"
 }
 
 # live_only COMMAND..: for a case or a whole check whose output depends on more than the test's own topics. Examples are the placement

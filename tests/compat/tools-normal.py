@@ -5,7 +5,6 @@ Reads standard input. The arguments are names to replace, for example the tool's
 --json      lines with JSON, whose lists can have any order
 --no-trace  removes the stack trace at the end, which only Java prints
 --quorum    replaces offsets and times of the metadata quorum, which change all the time
---features  replaces levels of metadata.version that the older tool can't name
 --measured  replaces times and rates, but keeps their number of decimal places
 --tokens    replaces ids, HMACs and dates of delegation tokens
 --only=RE   keeps only the lines that match
@@ -64,8 +63,6 @@ if "--no-trace" in sys.argv:
     lines = [line for line in lines[: trace[0] if trace else None] if line]
 if "--quorum" in sys.argv:
     lines = [moving(line) for line in lines]
-if "--features" in sys.argv:
-    lines = [re.sub(r"(UNKNOWN \d+|4\.[4-9]-IV\d+) *", "NEWER ", line) for line in lines]
 if "--measured" in sys.argv:
     lines = [measured(line) for line in lines]
 if "--tokens" in sys.argv:

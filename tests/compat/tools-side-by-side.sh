@@ -16,7 +16,7 @@ at=(--bootstrap-server "$BOOTSTRAP")
 tools=org.apache.kafka.tools
 topics() { same "${sort[@]}" $tools.TopicCommand kafka-topics "${at[@]}" "$@"; }
 groups() { same "${sort[@]}" $tools.consumer.group.ConsumerGroupCommand kafka-consumer-groups "${at[@]}" "$@"; }
-configs() { same "${sort[@]}" kafka.admin.ConfigCommand kafka-configs "${at[@]}" "$@"; }
+configs() { same "${sort[@]}" $tools.ConfigCommand kafka-configs "${at[@]}" "$@"; }
 sort=()
 sorted() { # for lines in the random order of a hash map
   local sort=(--sorted)

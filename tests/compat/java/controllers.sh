@@ -21,14 +21,16 @@ cluster() {
   same --sorted $tools.ClusterTool kafka-cluster list-endpoints "${at[@]}" && wrote "^$standby .* ${address#*:} .* controller" &&
     same $tools.ClusterTool kafka-cluster list-endpoints "${at[@]}" --include-fenced-brokers &&
     same $tools.ClusterTool kafka-cluster cluster-id -C "$address" && wrote '^Cluster ID: ' &&
-    same $tools.ClusterTool kafka-cluster cluster-id -C "$BOOTSTRAP"
+    same $tools.ClusterTool kafka-cluster cluster-id -C "$BOOTSTRAP" &&
+    same $tools.ClusterTool kafka-cluster api-versions "${at[@]}" && wrote 'UnregisterController\(94\): 0 ' &&
+    same $tools.ClusterTool kafka-cluster unregister-controller "${at[@]}" --id "$standby"
 }
 features() {
-  same --features $tools.FeatureCommand kafka-features "${at[@]}" describe --node-id "$standby" && wrote '^Feature: metadata.version' &&
+  same $tools.FeatureCommand kafka-features "${at[@]}" describe --node-id "$standby" && wrote '^Feature: metadata.version' &&
     same $tools.FeatureCommand kafka-features "${at[@]}" upgrade --feature group.version=1 && wrote 'was upgraded'
 }
 configs() {
-  local line=(kafka.admin.ConfigCommand kafka-configs "${at[@]}" --entity-type brokers --entity-name "$standby")
+  local line=("$tools.ConfigCommand" kafka-configs "${at[@]}" --entity-type brokers --entity-name "$standby")
   same "${line[@]}" --alter --add-config message.max.bytes=2000000 &&
     same "${line[@]}" --describe && wrote 'message.max.bytes=2000000' &&
     same "${line[@]}" --alter --delete-config message.max.bytes && wrote '^Completed'

@@ -2,10 +2,10 @@
 java_folder=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$java_folder/../lock.sh"
 CLIENTS_VERSION=4.4.0
-TOOLS_VERSION=4.3.1
+TOOLS_VERSION=$CLIENTS_VERSION
 # The last release before 4.0, and 2.8.
 old_versions=(3.9.1 2.8.2)
-# The older releases that have a share consumer.
+# The older releases that have a share consumer. The first one also runs in a streams group.
 share_versions=(4.3.1 4.2.0 4.1.1)
 [ -z "${QUICK:-}" ] || old_versions=() share_versions=()
 # The programs are too short for the optimising compiler to pay off.
@@ -44,5 +44,6 @@ archive_classes() { # archive_classes FILE: the file appears at once, because an
     </dev/null >/dev/null 2>&1 && mv -f "$new" "$1" || rm -f "$new"
 }
 run_class() {
-  timeout 60 java -Xmx256m "${cheap_jvm[@]}" -Xlog:disable "$1" -cp "$COMPAT_HOME/tools-$TOOLS_VERSION/*" "${@:2}"
+  timeout 60 java -Xmx256m "${cheap_jvm[@]}" -Xlog:disable --sun-misc-unsafe-memory-access=allow "$1" \
+    -cp "$COMPAT_HOME/tools-$TOOLS_VERSION/*" "${@:2}"
 }

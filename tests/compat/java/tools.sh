@@ -38,14 +38,14 @@ describe_group() {
 offsets() { [ "$(tool GetOffsetShell "${at[@]}" --topic "$topic" | awk -F: '{ end += $3 } END { print end }')" = 1000 ]; }
 configs() { # sets, shows and removes configurations; an unknown key is refused
   local of=("${at[@]}" --entity-type topics --entity-name "$topic")
-  main_class kafka.admin.ConfigCommand "${of[@]}" --alter --add-config 'cleanup.policy=[compact,delete],segment.ms=7200000' || return
-  main_class kafka.admin.ConfigCommand "${of[@]}" --alter --delete-config segment.ms || return
-  main_class kafka.admin.ConfigCommand "${of[@]}" --describe --all >"$WORK/configs" || return
+  tool ConfigCommand "${of[@]}" --alter --add-config 'cleanup.policy=[compact,delete],segment.ms=7200000' || return
+  tool ConfigCommand "${of[@]}" --alter --delete-config segment.ms || return
+  tool ConfigCommand "${of[@]}" --describe --all >"$WORK/configs" || return
   grep -E 'cleanup.policy|segment.ms|min.insync' "$WORK/configs"
   grep -q 'cleanup.policy=compact,delete .*DYNAMIC_TOPIC_CONFIG:cleanup.policy=compact,delete' "$WORK/configs" &&
     grep -q 'segment.ms=604800000 .*synonyms={}' "$WORK/configs" &&
     grep -q 'min.insync.replicas=2 .*STATIC_BROKER_CONFIG:min.insync.replicas=2' "$WORK/configs" || return
-  ! main_class kafka.admin.ConfigCommand "${of[@]}" --alter --add-config nonsense=1 >/dev/null 2>&1
+  ! tool ConfigCommand "${of[@]}" --alter --add-config nonsense=1 >/dev/null 2>&1
 }
 reset_offsets() {
   tool consumer.group.ConsumerGroupCommand "${at[@]}" --reset-offsets --group "$topic" --topic "$topic" --to-earliest --execute \

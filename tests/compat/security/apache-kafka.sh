@@ -1,7 +1,7 @@
 # Sourced by run.sh after Klamm's nodes have stopped. Starts three nodes of Apache Kafka with the files of nodes.sh, unchanged. The files
 # name three voters, and each node has another type of keystore.
 
-mapfile -t broker < <(BROKER_VERSION=4.4.0 bash "$here/../../chaos/kafka.sh" "$WORK" java)
+mapfile -t broker < <(bash "$here/../../chaos/kafka.sh" "$WORK" java)
 for n in 1 2 3; do
   rm -rf $n/data
   # The run is too short for the optimising compiler to pay off.

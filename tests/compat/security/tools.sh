@@ -11,7 +11,7 @@ at=(--bootstrap-server "$(addresses SASL13)" --command-config "$PWD/client.prope
 
 # Each takes a pattern that the output must have, and the tool's arguments.
 acls() { same --sorted org.apache.kafka.tools.AclCommand kafka-acls "${at[@]}" "${@:2}" && wrote "$1"; }
-configs() { same --sorted kafka.admin.ConfigCommand kafka-configs "${at[@]}" "${@:2}" && wrote "$1" && cat {java,klamm}.{out,err} >>described.txt; }
+configs() { same --sorted org.apache.kafka.tools.ConfigCommand kafka-configs "${at[@]}" "${@:2}" && wrote "$1" && cat {java,klamm}.{out,err} >>described.txt; }
 tokens() { same --tokens org.apache.kafka.tools.DelegationTokenCommand kafka-delegation-tokens "${at[@]}" "${@:2}" && wrote "$1"; }
 
 check 'kafka-acls --add' acls operation=WRITE --add --allow-principal User:bob --producer --consumer --topic TWIN --group TWIN

@@ -27,12 +27,13 @@ reset_export() {
   sorted groups --reset-offsets --group TWIN --from-file "$WORK/plan-TWIN" --execute
 }
 reset_refused() {
-  groups --reset-offsets --group TWIN --topic TWIN:77 --to-latest --dry-run && wrote 'do not exist' &&
-    groups --reset-offsets --group TWIN --topic no-such-topic --to-latest --dry-run
+  failing groups --reset-offsets --group TWIN --topic TWIN:77 --to-latest --dry-run && wrote 'do not exist' &&
+    failing groups --reset-offsets --group TWIN --topic no-such-topic --to-latest --execute &&
+    failing groups --reset-offsets --group no-such-group --all-topics --to-latest --execute
 }
 delete_group_offsets() {
   sorted groups --delete-offsets --group TWIN --topic TWIN:0 --topic TWIN:1 && wrote 'Successful' &&
-    groups --delete-offsets --group TWIN --topic no-such-topic && groups --delete-offsets --group no-such-group --topic TWIN:0
+    failing groups --delete-offsets --group TWIN --topic no-such-topic && failing groups --delete-offsets --group no-such-group --topic TWIN:0
 }
 # with_a_member PROTOCOL COMMAND..: runs the command while the group $live has one member. Each protocol has its own group.
 with_a_member() {
@@ -64,11 +65,11 @@ describe_live() {
     live_only groups --describe --group "$live" $what || return
   done
   live_only groups --describe --group "$live" --members && wrote '/127.0.0.1' || return
-  groups --reset-offsets --group "$live" --topic "$one" --to-latest --dry-run && wrote 'is inactive' || return
-  groups --delete --group "$live" && wrote 'GroupNotEmptyException'
+  failing groups --reset-offsets --group "$live" --topic "$one" --to-latest --execute && wrote 'is inactive' || return
+  failing groups --delete --group "$live" && wrote 'GroupNotEmptyException'
 }
 delete_groups() {
-  groups --delete --group TWIN && wrote 'was successful' && groups --delete --group TWIN && wrote 'GroupIdNotFoundException'
+  groups --delete --group TWIN && wrote 'was successful' && failing groups --delete --group TWIN && wrote 'GroupIdNotFoundException'
 }
 wrong_group_arguments() {
   groups && groups --describe && groups --list --verbose && groups --reset-offsets --group TWIN --to-latest --topic TWIN --execute --dry-run &&

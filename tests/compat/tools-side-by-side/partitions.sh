@@ -22,7 +22,8 @@ delete_records() {
 }
 delete_too_many_records() {
   printf '{"partitions":[{"topic":"%s","partition":0,"offset":100000}],"version":1}' "$one" >"$WORK/too-many.json"
-  same $tools.DeleteRecordsCommand kafka-delete-records "${at[@]}" --offset-json-file "$WORK/too-many.json" && wrote 'OffsetOutOfRangeException'
+  failing same $tools.DeleteRecordsCommand kafka-delete-records "${at[@]}" --offset-json-file "$WORK/too-many.json" &&
+    wrote 'OffsetOutOfRangeException'
 }
 
 plans() { # plans REPLICAS: a file for each tool

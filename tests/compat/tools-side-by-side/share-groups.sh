@@ -37,10 +37,17 @@ describe_queue() {
     live_only sorted share_groups --list && live_only sorted share_groups --list --state empty && wrote "^$queue +Empty$" &&
     live_only same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list --share && wrote "^$queue +Share +share"
 }
+export_queues() {
+  reset_queue --topic TWIN-queue --to-offset 4 --execute && reset_queue --topic TWIN-queue --to-current --dry-run && wrote ' 4$' &&
+    share_groups --reset-offsets --group TWIN-queue --all-topics --to-offset 7 --dry-run --export && wrote ',0,7$' || return
+  for name in "$of_java" "$of_klamm"; do echo "$name-queue,0,7" >"$WORK/queue-$name"; done
+  reset_queue --from-file "$WORK/queue-TWIN" --execute && share_groups --describe --group TWIN-queue && wrote ' 7 +3$' &&
+    failing share_groups --reset-offsets --group no-such-group --all-topics --to-latest --dry-run
+}
 reset_queues() {
   reset_queue --all-topics --to-datetime 2020-01-01T00:00:00.000 --execute && reset_queue --topic TWIN-queue:0 --to-latest --dry-run &&
     share_groups --describe --group TWIN-queue && wrote ' 0 +10$' &&
-    share_groups --reset-offsets --group TWIN-queue --topic TWIN-queue:7 --to-latest --execute && wrote 'do not exist'
+    failing share_groups --reset-offsets --group TWIN-queue --topic TWIN-queue:7 --to-latest --execute && wrote 'do not exist'
 }
 measure_queue() {
   same --measured $tools.ShareConsumerPerformance kafka-share-consumer-perf-test "${at[@]}" --topic TWIN-queue --group TWIN-queue \
@@ -53,17 +60,17 @@ with_a_share_member() {
   eventually "$queue:0" klamm_tool kafka-share-groups "${at[@]}" --describe --members --group "$one-busy" &&
     live_only share_groups --describe --group "$one-busy" --members --verbose && live_only share_groups --describe --group "$one-busy" --state &&
     share_groups --reset-offsets --group "$one-busy" --all-topics --to-latest --execute &&
-    live_only share_groups --delete-offsets --group "$one-busy" --topic "$queue" && wrote "^$queue Error: " &&
-    share_groups --delete --group "$one-busy" && wrote 'is not EMPTY'
+    live_only failing share_groups --delete-offsets --group "$one-busy" --topic "$queue" && wrote "^$queue Error: " &&
+    failing share_groups --delete --group "$one-busy" && wrote 'is not EMPTY'
   status=$?
   kill "$member" && wait "$member" 2>/dev/null
   return "$status"
 }
 delete_queues() {
-  both_topics has_left && share_groups --delete-offsets --group TWIN-queue --topic TWIN-queue --topic no-such-topic && wrote Successful &&
-    share_groups --describe --group TWIN-queue && wrote 'no offset information' &&
-    share_groups --delete --group TWIN-queue --group no-such-group && wrote 'were deleted successfully' &&
-    share_groups --delete-offsets --group TWIN-queue --topic TWIN-queue && wrote 'not found'
+  both_topics has_left && failing share_groups --delete-offsets --group TWIN-queue --topic TWIN-queue --topic no-such-topic &&
+    wrote Successful && share_groups --describe --group TWIN-queue && wrote 'no offset information' &&
+    failing share_groups --delete --group TWIN-queue --group no-such-group && wrote 'were deleted successfully' &&
+    failing share_groups --delete-offsets --group TWIN-queue --topic TWIN-queue && wrote 'not found'
 }
 # Only Klamm's tool runs. Kafka's also creates a missing topic, and also leaves its group after an error.
 unknown_queues() {
@@ -79,6 +86,7 @@ wrong_share_arguments() {
 check 'kafka-share-groups --reset-offsets creates a group' start_queues
 check 'kafka-console-share-consumer' consume_queue
 check 'kafka-share-groups --describe' describe_queue
+check 'kafka-share-groups --to-offset, --to-current, --export and --from-file' export_queues
 check 'kafka-share-groups --reset-offsets' reset_queues
 check 'kafka-share-consumer-perf-test' measure_queue
 check 'kafka-share-groups of a group with a member' with_a_share_member

@@ -15,8 +15,9 @@ describe_running_app() {
   done
   sorted streams_groups --list --state && wrote "^$app +Stable$" &&
     same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list --streams && wrote "^$app +Streams +streams" &&
-    streams_groups --reset-offsets --group "$app" --all-input-topics --to-latest --execute && wrote 'is inactive' &&
-    streams_groups --delete --group "$app" --delete-all-internal-topics && wrote 'is not EMPTY'
+    streams_groups --describe --group "$app" --topology && wrote 'No topology description' &&
+    failing streams_groups --reset-offsets --group "$app" --all-input-topics --to-latest --execute && wrote 'is inactive' &&
+    failing streams_groups --delete --group "$app" --delete-all-internal-topics && wrote 'is not EMPTY'
 }
 with_running_apps() {
   local apps status
@@ -33,14 +34,14 @@ change_stopped_app() {
   local reset=(sorted streams_groups --reset-offsets --group TWIN-app)
   streams_groups --describe --group "$app" && streams_groups --describe --group "$app" --state && wrote 'no active members' &&
     "${reset[@]}" --all-input-topics --shift-by -3 --dry-run --export && wrote ',1,[0-9]+$' &&
-    "${reset[@]}" --input-topic "$queue" --to-earliest --dry-run && wrote 'not part of the group' &&
+    failing "${reset[@]}" --input-topic "$queue" --to-earliest --dry-run && wrote 'not part of the group' &&
     "${reset[@]}" --input-topic TWIN-app:1 --to-offset 2 --execute && "${reset[@]}" --all-input-topics --to-current --dry-run && wrote ' 1 +2 +$' &&
     streams_groups --delete-offsets --group TWIN-app --all-input-topics && wrote Successful &&
     streams_groups --delete --group TWIN-app --delete-all-internal-topics && wrote 'internal topics .* was successful' &&
     topics --list --topic ".*-$run_id-app.*" && [ "$(wc -l <"$WORK/klamm.out")" = 2 ]
 }
 missing_app() {
-  streams_groups --describe --group no-such-group && wrote GroupIdNotFoundException && streams_groups --delete --group no-such-group &&
+  streams_groups --describe --group no-such-group && wrote GroupIdNotFoundException && failing streams_groups --delete --group no-such-group &&
     wrote 'is not a streams group' && streams_groups --list --execute && streams_groups --delete-offsets --group a
 }
 

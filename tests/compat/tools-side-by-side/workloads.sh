@@ -15,7 +15,8 @@ measure_producer() {
     wrote '^3000 records sent' && wrote '^2000 steady state records sent' || return
   printf 'a,b,c,' >"$WORK/payloads"
   producer_perf "${at[@]}" --num-records 20 --throughput 100 --payload-file "$WORK/payloads" --payload-delimiter , \
-    --command-property compression.type=gzip && wrote 'read: 3$' && wrote '^20 records sent'
+    --key-distribution random --record-key-range 3 --random-seed 5 --command-property compression.type=gzip &&
+    wrote 'read: 3$' && wrote '^20 records sent'
 }
 measure_consumer() { consumer_perf --topic TWIN-perf --messages 2048 --timeout 40000 && wrote ', 2\.0000, [0-9.]+, 2048, '; }
 measure_latency() {
@@ -26,10 +27,11 @@ measure_latency() {
 # One record, because the two consumers split more records differently into events.
 verify_events() {
   verifiable producer --max-messages 1 --value-prefix 7 --repeating-keys 2 && wrote '"key":"0","value":"7.0".*"offset":0' &&
-    verifiable consumer --group-id TWIN-events --max-messages 1 --verbose && wrote '"offset":1}\],"success":true'
+    verifiable consumer --group-id TWIN-events --max-messages 1 --verbose --close-timeout 20000 && wrote '"offset":1}\],"success":true'
 }
 load_refused() {
-  producer_perf "${at[@]}" --num-records 0 --record-size 1 --throughput -1 && consumer_perf --topic a && verifiable producer --acks 2
+  producer_perf "${at[@]}" --num-records 0 --record-size 1 --throughput -1 && consumer_perf --topic a && verifiable producer --acks 2 &&
+    producer_perf "${at[@]}" --num-records 1 --record-size 1 --throughput -1 --key-distribution range
 }
 
 check 'kafka-producer-perf-test' measure_producer
