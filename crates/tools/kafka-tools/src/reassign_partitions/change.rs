@@ -36,11 +36,12 @@ pub(super) async fn execute(state: &mut ClusterState, plan: &[PlannedReplicas], 
         .iter()
         .flat_map(|planned| planned.replicas.iter().copied())
         .collect();
-    if let Some(unknown) = named.iter().find(|broker| !live.contains(broker)) {
+    let current = state.current(plan)?;
+    let holders: BTreeSet<i32> = current.values().flatten().copied().collect();
+    // Unlike in Kafka's tool, a broker that is down may keep its replicas.
+    if let Some(unknown) = named.iter().find(|id| !live.contains(id) && !holders.contains(id)) {
         bail!("Unknown broker id {unknown}");
     }
-    let current = state.current(plan)?;
-    let holders = current.values().flatten().copied().collect();
     let directories = state.directories(&holders).await?;
     write_line(&format!(
         "Current partition replica assignment\n\n{}\n\nSave this to use as the --reassignment-json-file option during rollback",

@@ -18,7 +18,7 @@ impl Situation<'_> {
     pub(super) fn is_to_cancel(&self, id: TopicIdPartition, moved: &BalancerMove) -> bool {
         let image = self.image;
         let fails = |broker: BrokerId| {
-            // A move ends only when all its replicas are in sync. So a dead one that must leave needs a new plan.
+            // A move may have to wait for any of its replicas. So a dead one that must leave needs a new plan.
             let is_gone = self.is_dead_for(broker, 0) && self.is_leaving(broker);
             let takes_nothing = image.broker(broker).is_none()
                 || self.is_dead_for(broker, FENCED_TARGET_MS)

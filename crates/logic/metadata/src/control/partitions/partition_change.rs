@@ -294,6 +294,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     ///
     /// A replica that stays may be down (KAFKA-19975): each removed replica has a new one in its place, so the ISR is no
     /// smaller than without the reassignment. A lower replication factor lacks that, and waits for all target replicas.
+    /// The old replicas also stay while the min ISR needs them, because acknowledged records count on their copies.
     fn complete_reassignment(&mut self) {
         if self.adding.is_empty() && self.removing.is_empty() {
             return;
@@ -303,7 +304,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         let shrinks = self.adding.len() < self.removing.len();
         let awaited = if shrinks { &replicas } else { &self.adding };
         let in_sync = awaited.iter().all(|replica| isr.contains(replica));
-        if replicas.is_empty() || !in_sync {
+        let needs_old = !self.removing.is_empty() && isr.len() < self.min_isr.effective(replicas.len());
+        if replicas.is_empty() || !in_sync || needs_old {
             return;
         }
         self.replicas = replicas;

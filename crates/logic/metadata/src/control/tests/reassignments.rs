@@ -167,3 +167,17 @@ fn a_lower_replication_factor_does_not_trade_two_in_sync_replicas_for_one() {
     cluster.propose(id, &[1, 2, 4]);
     assert!(cluster.partition(id).is_reassigning());
 }
+
+#[test]
+fn an_old_replica_stays_while_the_min_isr_needs_it() {
+    let mut cluster = Cluster::with_brokers(4, 2);
+    let id = cluster.topic("t", &[1, 2, 3]);
+    cluster.fence(2);
+    cluster.fence(3);
+    assert_eq!(cluster.reassign("t", Some(&[4, 2, 3])), ErrorCode::None);
+    cluster.propose(id, &[1, 4]);
+    assert!(cluster.partition(id).is_reassigning());
+    cluster.unfence(2);
+    cluster.propose(id, &[1, 4, 2]);
+    assert_eq!(numbers(&cluster.partition(id).replicas), [4, 2, 3]);
+}

@@ -6,8 +6,9 @@ use cluster::{Cluster, TopicSpec, wait_until};
 const SECONDS: u64 = 60;
 
 fn reassign(cluster: &Cluster, topic: &str, options: &[&str]) -> anyhow::Result<String> {
+    let replicas = if topic == "kept" { "[1,2,3]" } else { "[1,2]" };
     let plan = cluster.nodes()[0].directory("plan.json");
-    let partition = format!(r#"{{"topic":"{topic}","partition":0,"replicas":[1,2]}}"#);
+    let partition = format!(r#"{{"topic":"{topic}","partition":0,"replicas":{replicas}}}"#);
     std::fs::write(&plan, format!(r#"{{"version":1,"partitions":[{partition}]}}"#))?;
     let (plan, server) = (plan.display().to_string(), cluster.nodes()[0].address());
     let tool = [
@@ -25,7 +26,7 @@ fn reassign(cluster: &Cluster, topic: &str, options: &[&str]) -> anyhow::Result<
 #[test]
 fn replicas_move_off_a_dead_broker_while_it_is_listed_and_afterwards() {
     let mut cluster = Cluster::start(3).unwrap();
-    for topic in ["plain", "throttled", "later"] {
+    for topic in ["plain", "throttled", "later", "kept"] {
         cluster.create_topic(&TopicSpec::new(topic, 1, 3)).unwrap();
     }
     cluster.kill9(3).unwrap();
@@ -38,7 +39,8 @@ fn replicas_move_off_a_dead_broker_while_it_is_listed_and_afterwards() {
     })
     .unwrap();
     reassign(&cluster, "later", &throttled).unwrap();
-    for topic in ["plain", "throttled", "later"] {
+    reassign(&cluster, "kept", &throttled).unwrap();
+    for topic in ["plain", "throttled", "later", "kept"] {
         wait_until("the reassignment", SECONDS, || {
             let text = reassign(&cluster, topic, &["--verify"])?;
             ensure!(
