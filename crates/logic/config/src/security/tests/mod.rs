@@ -61,7 +61,7 @@ fn expanded(text: &str) -> String {
 ///
 /// Every secret in these tests is the word `geheim`. This function asserts that the word appears in no output.
 fn node_on(options: &Options, protocols: &str, lines: &str) -> (Option<ServerConfig>, String) {
-    let map = format!("listener.security.protocol.map={protocols},OUT:PLAINTEXT,IN:PLAINTEXT,C:PLAINTEXT");
+    let map = format!("listener.security.protocol.map=OUT:PLAINTEXT,IN:PLAINTEXT,C:PLAINTEXT,{protocols}");
     let properties = Properties::parse(&expanded(&format!("{NODE}{map}\n{lines}")));
     let (config, warnings) = ServerConfig::with_sources(&properties, options);
     let mut said: Vec<String> = warnings.iter().map(ToString::to_string).collect();

@@ -3,7 +3,8 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use metadata::proto::{ClientQuota, QuotaEntityPart};
+use metadata::levels::Level;
+use metadata::proto::{ClientQuota, ClusterLevel, QuotaEntityPart};
 use partition::Acks;
 use records::{Batch, BatchBuilder, NewRecord};
 use share::AckType::{Accept, Release, Renew};
@@ -200,6 +201,8 @@ async fn a_retry_delay_outlasts_the_leader_and_ends_for_good() {
 #[tokio::test(start_paused = true)]
 async fn a_retry_delay_ends_at_its_stored_time() {
     let queue = Queue::new().await;
+    let level = Level::RETRY_TIMES.0;
+    queue.lone.replay(ClusterLevel { level }.into()).await;
     queue.set("klamm.share.retry.delay.ms", "86400000").await;
     queue.produce(2).await;
     let (mut member, context) = (queue.member("a"), queue.lone.context());
