@@ -103,7 +103,7 @@ fn pages(visitor: &mut Visitor, query: &str) -> (Vec<String>, Vec<String>) {
         let Some((before, _)) = page.split_once("\" rel=\"next\"") else {
             return (rows, headlines);
         };
-        path = before.rsplit('"').next().unwrap().replace("&amp;", "&");
+        path = before.rsplit("href=\".").next().unwrap().replace("&amp;", "&");
     }
 }
 

@@ -16,8 +16,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// A rest of up to this many offsets, in all partitions together, is read whole. The first margins stay within it, too.
-const REST_OFFSETS: i64 = 100_000;
+/// This many offsets, in all partitions together, are quick to read.
+const FEW_OFFSETS: i64 = 100_000;
 /// The smallest margin. Producers that write at the same time overlap by a few batches.
 const MARGIN_MIN: i64 = 256;
 /// The first margin is this fraction of the ordered part, and a probe is this fraction of its margin.
@@ -42,6 +42,7 @@ pub(super) struct Ends {
 
 #[derive(Debug)]
 struct Margin {
+    range_start: i64,
     offsets: Range<i64>,
     log_end: i64,
     is_settled: bool,
@@ -49,10 +50,11 @@ struct Margin {
 
 impl Ends {
     pub(super) fn new(spans: &BTreeMap<i32, Span>) -> Self {
-        let share = REST_OFFSETS / spans.len().max(1) as i64;
+        let share = FEW_OFFSETS / spans.len().max(1) as i64;
         let margin = |span: &Span| {
             let size = ((span.later - span.start) / FRACTION).min(share).max(MARGIN_MIN);
             Margin {
+                range_start: span.start,
                 offsets: span.later..span.later.saturating_add(size).min(span.end),
                 log_end: span.end,
                 is_settled: false,
@@ -95,7 +97,10 @@ impl Ends {
 
     fn cut(&self) -> impl Iterator<Item = (i32, &Margin)> {
         let rest = |margin: &Margin| margin.log_end - margin.offsets.end;
-        let is_long = self.margins.values().map(rest).fold(0, i64::saturating_add) > REST_OFFSETS;
+        let sum = |of: fn(&Margin) -> i64| self.margins.values().map(of).fold(0, i64::saturating_add);
+        let read = sum(|margin| margin.offsets.end - margin.range_start);
+        // The rest is short if all is quick to read, or if it adds little.
+        let is_long = sum(rest) > (FEW_OFFSETS - read).max((read / FRACTION).min(FEW_OFFSETS));
         let all = self.margins.iter().map(|(partition, margin)| (*partition, margin));
         all.filter(move |(_, margin)| is_long && rest(margin) > 0)
     }
@@ -128,7 +133,9 @@ mod tests {
 
     #[test]
     fn a_short_rest_is_read_whole() {
-        assert_eq!(cut(9_800_000, 9_900_000, 0), None);
+        assert_eq!(cut(9_900_000, 9_901_000, 0), None);
+        assert_eq!(cut(9_850_000, 9_950_000, 0), None);
+        assert_eq!(cut(9_800_000, 9_900_000, 0), Some(9_925_000));
         assert_eq!(cut(7, 7, 9_000_000), None);
     }
 }
