@@ -105,7 +105,7 @@ impl CauseKind {
             }
             Self::PendingOffsets => {
                 "A consumer that starts waits until that transaction ends, so don't skip the record. \
-                 `klamm transaction list` shows the transactions, and `klamm transaction abort` ends one."
+                 `klamm transaction list` shows the transactions, and `klamm transaction abort ID` ends one."
             }
             Self::OffsetBeyondLog => {
                 "A consumer that starts there follows `auto.offset.reset`, and may skip records. Stop the members, and \
