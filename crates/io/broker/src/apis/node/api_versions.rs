@@ -164,7 +164,7 @@ mod tests {
         });
         assert_eq!(finalized, [Some(2), Some(1)]);
         let keys = response.api_keys.iter().map(|api| api.api_key);
-        assert!(keys.filter(|key| *key >= 76).eq((76..=81).chain(88..=93)));
+        assert!(keys.filter(|key| *key >= 76).eq((76..=81).chain(88..=94)));
     }
 
     #[test]
