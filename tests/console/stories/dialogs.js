@@ -16,7 +16,7 @@ export default [
       const page = await stage.open(`${stage.own(await startConsole(node)).origin}/topic?name=orders`);
       const { dialog, preview, field, press } = dialogOf(page);
       await page.getByRole("link", { name: "Produce" }).click();
-      await field("Key").fill("c");
+      await field("Key").fill("e");
       await field("Value").fill("typed with care");
       await see(preview, "15 bytes to partition 0");
 
@@ -47,7 +47,7 @@ export default [
       const page = await stage.open(`${origin}/topics?do=undelete-topic&topic=story.secret`);
       const { dialog, preview, field, press } = dialogOf(page);
       await field("Name").fill("story.public");
-      await see(preview, "tick the boxes", "story-reader may read");
+      await see(preview, "accept this above", "story-reader may read");
       await inspectPage(stage, page);
       await dialog.getByLabel("Accept the new readers").check();
       await see(preview, "--accept-new-readers");
@@ -73,6 +73,10 @@ export default [
       const page = await stage.blank(origin);
       const { dialog, preview, press } = dialogOf(page);
       const open = (/** @type {string} */ query) => page.goto(`/topics?do=${query}&topic=${topic}&group=story-group`);
+      const apply = async (/** @type {string} */ name) => {
+        await press(name);
+        await page.waitForURL((url) => !url.searchParams.has("do"));
+      };
       /** @type {(query: string, part: string) => Promise<unknown>} */
       const shows = (query, part) =>
         until(part, async () => (await cluster.run(`${query} -o json`)).replace(/\s/g, "").includes(part));
@@ -81,26 +85,26 @@ export default [
       await dialog.getByRole("textbox", { name: "Value" }).fill("second");
       await see(preview, "6 bytes to partition 0");
       assert.equal((await preview.innerText()).includes("can't check the change"), Boolean(stage.kafka));
-      await press("Produce");
+      await apply("Produce");
       await shows(`topic describe ${topic}`, '"endOffset":2');
 
       await open("reset-offsets");
       await dialog.getByLabel("Reset to").selectOption("latest");
       await see(preview, "skip 2 records");
-      await press("Reset");
+      await apply("Reset");
       await shows("group describe story-group", '"committed":2');
 
       await open("edit-config&key=retention.ms");
       await dialog.getByRole("textbox", { name: "Value" }).fill("30 min");
       await see(preview, "whole segments", stage.kafka ? "can't tell" : "deletes none of 2 records");
       await inspectPage(stage, page);
-      await press("Save");
+      await apply("Save");
       await shows(`topic describe ${topic}`, "1800000");
 
       await open("empty-topic");
       await see(preview, "up to 2 records");
       await dialog.getByLabel("to confirm").fill(topic);
-      await press("Empty");
+      await apply("Empty");
       await shows(`topic describe ${topic}`, '"startOffset":2');
 
       await open("add-partitions");
@@ -108,17 +112,17 @@ export default [
       await see(preview, "The cluster refuses");
       await dialog.getByLabel("in total").fill("2");
       await see(preview, "Adds 1 partition");
-      await press("Add");
+      await apply("Add");
       await shows(`topic describe ${topic}`, '"partitionCount":2');
 
       await open("delete-group");
       await dialog.getByLabel("to confirm").fill("story-group");
-      await press("Delete");
+      await apply("Delete");
       await see(page.getByRole("status"), "Deleted group story-group");
       await open("delete-topic");
       await see(preview, stage.kafka ? "can't be undone" : "can be undeleted");
       await dialog.getByLabel("to confirm").fill(topic);
-      await press("Delete");
+      await apply("Delete");
       await until("the deletion", async () => !(await cluster.run("topic list")).includes(topic));
     },
   },

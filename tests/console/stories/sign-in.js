@@ -4,7 +4,6 @@ import { execFileSync } from "node:child_process";
 import { generateKeyPairSync, sign, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { createConnection } from "node:net";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { pathToFileURL } from "node:url";
@@ -12,7 +11,7 @@ import kafkajs from "kafkajs";
 import { Nodes, scratchFolder, serve } from "../lib/cluster.js";
 import { inspectPage } from "../lib/inspection.js";
 import { startNginx } from "../lib/nginx.js";
-import { freePort, until } from "../lib/processes.js";
+import { freePort, PATIENCE_MS, until } from "../lib/processes.js";
 import { dialogOf, records, see, signIn } from "../lib/stage.js";
 
 /** @typedef {import("../lib/stage.js").Stage} Stage */
@@ -119,16 +118,13 @@ export default [
       await isAnn(page);
 
       await node.run("user create bob", "password of bob\n");
-      /** @type {import("node:net").Socket[]} */
-      const sockets = [];
       const client = new kafkajs.Kafka({
         brokers: [address],
         sasl: { mechanism: "scram-sha-256", username: "bob", password: "password of bob" },
         logLevel: kafkajs.logLevel.NOTHING,
-        socketFactory({ host, port, onConnect }) {
-          sockets.push(createConnection({ host, port }, onConnect));
-          return sockets[sockets.length - 1];
-        },
+        retry: { retries: 0 },
+        connectionTimeout: PATIENCE_MS,
+        authenticationTimeout: PATIENCE_MS,
       }).admin();
       await client.connect();
       stage.own({ stop: () => client.disconnect() });
@@ -136,12 +132,12 @@ export default [
       await admin.getByLabel("Mechanism").selectOption("PLAIN");
       await signIn(admin, "admin");
       const { dialog, preview, press } = dialogOf(admin);
-      await see(preview, "cuts the user's open connections at once");
-      assert.ok(sockets.some((socket) => !socket.closed));
+      await see(preview, "open connections at its next request");
+      await client.describeCluster();
       await dialog.getByLabel("to confirm").fill("bob");
       await press("Delete");
       await see(admin.getByRole("status"), "Deleted user bob");
-      await until("the end of the connections", () => sockets.every((socket) => socket.closed));
+      await assert.rejects(client.describeCluster(), /closed connection|authentication failed/i);
     },
   },
   {

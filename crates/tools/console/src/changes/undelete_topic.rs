@@ -89,7 +89,7 @@ async fn plan(visit: &Visit, form: &Form<'_>, name: &str, doubts: &mut Doubts) -
     let risks = doubts.lines().join("\n");
     if doubts.check(accepted).is_err() {
         let advice = if doubts.expiring.is_empty() {
-            "tick the boxes above"
+            "accept this above"
         } else {
             "set retention.ms under Other configs"
         };

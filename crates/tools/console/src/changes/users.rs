@@ -99,7 +99,7 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
             "The user can't log in with a password any more. Its quotas stay."
             @if grants > 0 { " This also removes its " (format::plural(grants, "ACL")) " with ALLOW." }
         }
-        (warning("Klamm cuts the user's open connections at once, and ends its delegation tokens. Apache Kafka keeps both."))
+        (warning("Klamm cuts each of the user's open connections at its next request, and ends its delegation tokens. Apache Kafka keeps both."))
         @if viewer.user.as_ref() == Some(&name) { (warning("You are signed in as this user, and will be locked out.")) }
     };
     let command = CommandLine::new(&viewer, ["user", "delete"]).name(&name);

@@ -139,7 +139,7 @@ fn the_dialogs_of_topics_and_records() {
     site.open("create-topic", &[("topic", "t")], created).apply();
     assert_eq!(site.partitions("t", "replicas"), json!([[1], [1]]));
 
-    let record = [("key", "c"), ("value", "\"v\"")];
+    let record = [("key", "e"), ("value", "\"v\"")];
     let growth = site.open("add-partitions&topic=t", &[("partitions", "4")], "Adds 2 partitions");
     let write = site.open("produce&topic=t", &record, "3 bytes to partition 0");
     site.run("topic alter t --partitions 3");
@@ -166,9 +166,9 @@ fn the_dialogs_of_topics_and_records() {
     site.refuses(
         "produce&topic=small",
         &[("key", "k"), ("value", &long)],
-        "max.message.bytes",
+        "exceeds the maximum",
     );
-    site.refuses("produce&topic=t", &[("value", "v"), ("plain", "1")], "refuses");
+    site.refuses("produce&topic=t", &[("value", "v"), ("plain", "1")], "no schema id");
     site.refuses("produce&topic=_schemas", &record, owned);
     site.refuses(
         "send-again&topic=t&source=2-0",
@@ -293,7 +293,7 @@ fn the_dialogs_of_groups_and_access() {
     site.open(
         "add-acl",
         &role,
-        "Allow Read on topic t for annAllow Describe on topic t for annWithout",
+        "Allow Read on topic t for ann\nAllow Describe on topic t for annWithout",
     )
     .apply();
     let operations = || column(&site.run("acl list"), "operation");

@@ -56,7 +56,7 @@ fn set_aside(visit: &Visit, names: &BTreeMap<String, String>) -> Markup {
     html! {
         @for (id, name) in names {
             @let rescue = CommandLine::new(&visit.viewer, ["log", "rescue"]).name(name).option("--id", id);
-            div.stack.set-aside {
+            div.stack {
                 p { "A replaced topic " strong { (format::name(name)) } " is set aside. This takes its records back:" }
                 (ui::command(rescue.option("--as", format!("{name}-new"))))
             }
