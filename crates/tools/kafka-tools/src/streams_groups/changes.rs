@@ -43,6 +43,12 @@ pub(super) async fn reset(
             commit_offsets(brokers, group, &offsets).await?;
             if is_known {
                 is_complete &= delete_after_reset(group, options, brokers, connection).await?;
+            } else if options.has_any(&["delete-internal-topic", "delete-all-internal-topics"]) {
+                let group = printable(group);
+                print_error(&format!(
+                    "No topics are deleted, because '{group}' is no streams group."
+                ))?;
+                is_complete = false;
             }
         }
         plan.insert(group.clone(), offsets);
