@@ -100,7 +100,7 @@ impl DescribeArgs {
 fn causes(diagnosis: &Diagnosis, connection: &Connection) -> Option<String> {
     let mut lines = Vec::new();
     for cause in &diagnosis.causes {
-        lines.push(format!("Why: {}\n  {}", cause.problem, completed(cause.next)));
+        lines.push(format!("Why: {}\n  {}", cause.problem, completed(&cause.next)));
         if cause.kind == CauseKind::StuckPartition
             && let Some(RecordPlace {
                 topic,

@@ -111,7 +111,7 @@ async fn a_stuck_partition_is_marked_and_its_cause_leads_to_the_record() {
     Arc::make_mut(&mut answer.sampled.diagnosis).causes.push(Cause {
         kind: CauseKind::StuckPartition,
         problem: "Its member is <b>.".to_owned(),
-        next: "",
+        next: String::new(),
         partitions: vec![place],
         catch_up_ms: None,
     });
