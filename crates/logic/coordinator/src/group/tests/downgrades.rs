@@ -86,3 +86,21 @@ fn members_with_different_epochs_form_a_classic_group_when_they_have_the_same() 
         assert_eq!(group.shell.heartbeat(member_id, 4), ErrorCode::RebalanceInProgress);
     }
 }
+
+#[test]
+fn a_classic_client_that_replaces_the_last_static_member_makes_the_group_classic() {
+    let mut group = Group::new(&[("t", 2)]);
+    group.shell.cluster = group.cluster.clone();
+    let old = ConsumerGroupHeartbeatRequest {
+        instance_id: Some("i".into()),
+        ..joining("a", &["t"])
+    };
+    let all = group.send(&old).assignment.unwrap();
+    let token = group.shell.join(JoinGroupRequest {
+        group_instance_id: Some("i".into()),
+        ..join("", "b")
+    });
+    let generation = group.shell.joined(token).generation_id;
+    assert_eq!(group.shell.describe().state, GroupState::PreparingRebalance);
+    assert_eq!(commit(&mut group, "b", generation, &all), ErrorCode::None);
+}

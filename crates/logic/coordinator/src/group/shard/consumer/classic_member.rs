@@ -130,7 +130,11 @@ impl GroupShard {
             .advance(&mut draft, now, member_id, bump, Some(&owned), cluster)
             .map_err(|(error, _): Refusal| refuse(error))?;
         let generation_id = step.current.epoch;
-        self.downgrade_if_classic(&mut draft, now, cluster);
+        if draft.group.subscriptions.classic_members == draft.group.members.len() {
+            // The step has only written its record, and the conversion needs the member's new epoch.
+            draft.group.to_mut().set_current(member_id, step.current);
+            self.downgrade_if_classic(&mut draft, now, cluster);
+        }
         let response = JoinGroupResponse {
             error: ErrorCode::None,
             generation_id,
