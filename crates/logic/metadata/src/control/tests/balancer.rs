@@ -231,7 +231,8 @@ fn a_cancellation_waits_while_the_min_isr_needs_the_new_replica() {
     test.cluster.propose(id, &[1, 4]);
     test.act(Resume, 1);
     assert_eq!((test.round().step, test.cluster.state(id).1), (None, vec![1, 4]));
-    test.cluster.propose(id, &[1, 2, 4]);
+    // A second old replica beside the new one would complete the move.
+    test.cluster.propose(id, &[1, 2]);
     assert_eq!(test.step().cancelled, 1);
     assert_eq!(
         (test.replicas(id), test.cluster.state(id).1),
