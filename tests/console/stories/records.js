@@ -81,7 +81,7 @@ export default [
       await page.keyboard.press("Escape");
       await see(dialog, "Press Escape again");
       await dialog.getByLabel("Tombstone").check();
-      await see(dialog, "a tombstone to partition 0, where the key is");
+      await see(dialog, "a tombstone to partition 0.", "found in partition 0.");
       await dialog.getByRole("button", { name: "Produce" }).click();
       await see(page.getByRole("status"), "Wrote offset 1 of partition 0");
     },

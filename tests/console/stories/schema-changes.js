@@ -93,7 +93,7 @@ export default [
       await page.goto(produceTo("orders"));
       await field("Key").fill("k");
       await dialog.getByLabel("Tombstone").check();
-      await see(preview, "Writes a tombstone", "where the key is");
+      await see(preview, "Writes a tombstone", "The key was found in");
       await press("Produce");
       await see(page.getByRole("status"), "Wrote offset 2");
       const all = await stored(node, "orders");

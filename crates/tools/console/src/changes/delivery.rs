@@ -34,10 +34,10 @@ pub(super) struct Delivery {
     compression: Compression,
     /// Only a tombstone may have more than one.
     pub(super) partitions: BTreeSet<i32>,
-    /// What is written where, and why there.
+    /// What is written where.
     pub(super) effect: Markup,
-    /// Why the key may be elsewhere. It depends on how far the search has come.
-    doubt: Markup,
+    /// What the search for the key has found. That may change while the partitions stay the same.
+    findings: Markup,
 }
 
 impl Delivery {
@@ -53,12 +53,15 @@ impl Delivery {
     ) -> Result<Self, Hold> {
         let is_tombstone = record.value.is_none();
         let given = given.or((topic.partitions.len() == 1).then_some(0));
+        let mut reason = None;
         let (partitions, destination, doubt) = match (given, &record.key) {
             (Some(given), _) => (BTreeSet::from([given]), format!("to partition {given}."), None),
             (None, Some(key)) => {
                 let load = Box::pin(keys_of(viewer, &topic.topic));
                 let places = viewer.recent(&topic.topic, form.max_age(), load).await?;
-                let (partitions, destination) = by_key(&places, key, is_tombstone);
+                let (partitions, why) = by_key(&places, key, is_tombstone);
+                let destination = format!("to {}.", named(&partitions));
+                reason = Some(why);
                 (partitions, destination, places.doubt())
             }
             (None, None) => (
@@ -91,7 +94,8 @@ impl Delivery {
             }
             (unless_checked(is_checked))
         };
-        let doubt = html! {
+        let findings = html! {
+            @if let Some(reason) = reason { p.muted { (reason) } }
             @if let Some(doubt) = doubt {
                 @let text = format!("The key may be in another partition. If you know which, enter it. {doubt}.");
                 @if is_tombstone { (warning(format::prose(&text))) } @else { p.muted { (format::prose(&text)) } }
@@ -103,15 +107,15 @@ impl Delivery {
             compression,
             partitions,
             effect,
-            doubt,
+            findings,
         })
     }
 
     /// The plan that writes the record. It rests on the record's bytes, which also name their schema.
     pub(super) fn into_plan(mut self, viewer: Arc<Viewer>, effect: Markup, command: Option<CommandLine>) -> Plan {
-        let (record, doubt) = (self.record.clone(), std::mem::take(&mut self.doubt));
+        let (record, findings) = (self.record.clone(), std::mem::take(&mut self.findings));
         let headers = Vec::from_iter(record.headers.iter().map(|it| (&it.key, &it.value)));
-        let plan = Plan::new(effect, command, self.send(viewer)).with_figures(doubt);
+        let plan = Plan::new(effect, command, self.send(viewer)).with_figures(findings);
         plan.resting_on((&record.key, &record.value, headers))
     }
 
@@ -160,7 +164,7 @@ async fn keys_of(viewer: &Viewer, topic: &str) -> Answer<KeyPlaces> {
     Ok(survey(&mut brokers, topic, EFFORT).await?)
 }
 
-/// The partitions, and the words for them.
+/// The partitions, and the reason for them.
 fn by_key(places: &KeyPlaces, key: &[u8], is_tombstone: bool) -> (BTreeSet<i32>, String) {
     let holders = places.holders(key);
     let chosen = if is_tombstone {
@@ -170,14 +174,11 @@ fn by_key(places: &KeyPlaces, key: &[u8], is_tombstone: bool) -> (BTreeSet<i32>,
     };
     let words = if holders.is_empty() {
         format!(
-            "to {}, as {} does. No value of this key was found.",
-            named(&chosen),
+            "No value of this key was found, so it is placed as {} does.",
             places.partitioner()
         )
-    } else if holders == chosen {
-        format!("to {}, where the key is.", named(&chosen))
     } else {
-        format!("to {}. The key was found in {}.", named(&chosen), named(&holders))
+        format!("The key was found in {}.", named(&holders))
     };
     (chosen, words)
 }

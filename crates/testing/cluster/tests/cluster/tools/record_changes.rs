@@ -45,7 +45,9 @@ fn a_tombstone_goes_to_each_partition_with_its_key() {
     wait_until("the tombstones of a complete search", 60, || {
         let preview = visitor.post(path, &fields)?;
         anyhow::ensure!(
-            preview.body.contains("to partitions 0, 1, where the key is"),
+            ["to partitions 0, 1.", "found in partitions 0, 1."]
+                .iter()
+                .all(|text| preview.body.contains(text)),
             "{preview:?}"
         );
         let applied = visitor.confirm(path, &fields, &preview)?;
