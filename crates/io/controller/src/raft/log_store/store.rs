@@ -358,7 +358,13 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        Ok(self.0.index.lock().vote)
+        let index = self.0.index.lock();
+        // Without its vote file, a single voter would elect itself in a term below that of its own entries.
+        let term = index
+            .last_log_id()
+            .map(|last| last.leader_id.term)
+            .filter(|term| *term > 0);
+        Ok(index.vote.or(term.map(|term| Vote::new(term, u64::MAX))))
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {

@@ -251,3 +251,16 @@ async fn voters_that_have_all_lost_their_identity_file_get_it_back() {
         assert_eq!(cluster.write("after").await, MetadataOffset(offset.0 + 1));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_single_voter_without_its_vote_file_leads_in_a_new_term() {
+    let mut cluster = Cluster::started(1).await;
+    let offset = cluster.write("before").await;
+    let term = cluster.node(1).status().term;
+    cluster.kill(1).await;
+    storage::FileSystem::remove_file(&cluster.disks[&1], "/metadata/vote".as_ref()).unwrap();
+    let config = cluster.config(1);
+    cluster.start_with(1, config).await.unwrap();
+    assert_eq!(cluster.write("after").await, MetadataOffset(offset.0 + 1));
+    assert!(cluster.node(1).status().term > term);
+}
