@@ -47,6 +47,10 @@ impl SecurityProtocol {
     pub fn has_sasl(self) -> bool {
         matches!(self, Self::SaslPlaintext | Self::SaslSsl)
     }
+
+    fn protects_like(self, other: Self) -> bool {
+        (self.has_tls() || !other.has_tls()) && (self.has_sasl() || !other.has_sasl())
+    }
 }
 
 /// A host and a port.
@@ -293,7 +297,7 @@ impl Protocols {
     const KEY: &'static str = "listener.security.protocol.map";
 
     fn read(reader: &mut Reader<'_>, controller_names: &[String]) -> Self {
-        let mut entries = Vec::new();
+        let mut entries: Vec<(String, SecurityProtocol)> = Vec::new();
         // As in Kafka, a comma may follow the last entry, and the last entry of a name counts.
         let written = reader.text(Self::KEY).unwrap_or_default().rsplit(',').map(str::trim);
         for entry in written.filter(|entry| !entry.is_empty()) {
@@ -304,7 +308,17 @@ impl Protocols {
                 ))
             });
             match parsed {
-                Some(pair) => entries.push(pair),
+                Some((name, protocol)) => {
+                    let last = entries.iter().find(|(known, _)| *known == name);
+                    if last.is_some_and(|(_, last)| !last.protects_like(protocol)) {
+                        reader.invalid(
+                            Self::KEY,
+                            entry,
+                            "a later entry of this name would take its protection away: remove one of them",
+                        );
+                    }
+                    entries.push((name, protocol));
+                }
                 None => {
                     reader.invalid(
                         Self::KEY,

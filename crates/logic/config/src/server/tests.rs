@@ -412,4 +412,6 @@ fn the_protocol_map_may_end_in_a_comma_and_its_last_entry_counts() {
     let map = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,PLAINTEXT:SSL,controller:plaintext, ";
     let config = ServerConfig::without_security(&Properties::parse(&format!("{PASTED}{map}"))).unwrap();
     assert_eq!(config.listeners.broker[0].protocol, crate::SecurityProtocol::Ssl);
+    let weakened = errors("listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT");
+    assert!(weakened.contains("take its protection away"), "{weakened}");
 }
