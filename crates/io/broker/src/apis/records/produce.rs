@@ -30,13 +30,12 @@ use super::current_leader::NamedLeaders;
 use super::departure_notice;
 use super::produce_checks::{BatchCheck, Budget, Checked, Progress, REQUEST_DECOMPRESSED_BYTES_MAX};
 use super::produce_delay::{RequestLogs, wait_for_disks};
-use super::produce_failure::Failure;
+use super::produce_failure::{Failure, check_writable};
 use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, producer_of, protocol_of};
 use super::produce_outcome::{ProducedPartition, Taken, Target, counted};
 use super::schemas::SchemaGate;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, topic_id};
-use crate::apis::is_internal;
 use crate::clients::QuotaKind;
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -188,17 +187,6 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_rack(endpoint.rack.as_deref().map(text))
     });
     respond(&header, &response.with_node_endpoints(endpoints.collect()))
-}
-
-/// Refuses a topic that only brokers write to.
-pub(super) fn check_writable(topic: &TopicImage) -> Result<(), Failure> {
-    if is_internal(topic.name.as_str()) {
-        return Err(Failure::new(
-            ErrorCode::InvalidTopicException,
-            "cannot append to an internal topic",
-        ));
-    }
-    Ok(())
 }
 
 /// Upper limit for a Produce request's timeout, so that a waiting request can't hold its memory for longer.

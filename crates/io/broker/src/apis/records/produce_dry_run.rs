@@ -11,9 +11,8 @@ use tokio::time::Instant;
 use types::{ErrorCode, PartitionIndex};
 
 use super::check_threads::CheckQueue;
-use super::produce::check_writable;
 use super::produce_checks::{BatchCheck, Budget, REQUEST_DECOMPRESSED_BYTES_MAX};
-use super::produce_failure::Failure;
+use super::produce_failure::{Failure, check_writable};
 use super::schemas::SchemaGate;
 use crate::apis::controller_call::ApiError;
 use crate::clients::ClientConnection;

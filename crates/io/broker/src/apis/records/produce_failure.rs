@@ -1,8 +1,11 @@
 //! The error of one partition in a Produce response.
 
+use metadata::TopicImage;
 use records::BatchError;
 use replicas::{AppendError, KafkaError, Partition};
 use types::{ErrorCode, LeaderEpoch};
+
+use crate::apis::is_internal;
 
 /// Why a batch wasn't appended, or why it is uncertain whether the appended batch will be committed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,6 +19,17 @@ pub(super) struct Failure {
     pub(super) log_start_offset: i64,
     /// The leader epoch in which the batch was refused for its sequence. A later leader may have the missing batches.
     pub(super) gap_in: Option<LeaderEpoch>,
+}
+
+/// Refuses a topic that only brokers write to.
+pub(super) fn check_writable(topic: &TopicImage) -> Result<(), Failure> {
+    if is_internal(topic.name.as_str()) {
+        return Err(Failure::new(
+            ErrorCode::InvalidTopicException,
+            "cannot append to an internal topic",
+        ));
+    }
+    Ok(())
 }
 
 impl Failure {
