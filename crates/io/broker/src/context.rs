@@ -162,6 +162,8 @@ pub struct ApiRequest {
     pub client: Arc<ClientConnection>,
     /// The memory of a listing. The API table sets it.
     pub(crate) room: ResponseRoom,
+    /// Whether the request keeps memory for its elements, which others may need (RESERVE-1).
+    pub(crate) holds_entries: bool,
 }
 
 impl ApiRequest {
@@ -171,6 +173,7 @@ impl ApiRequest {
             header,
             body,
             client,
+            holds_entries: false,
             room,
         }
     }

@@ -48,7 +48,7 @@ pub(crate) enum ApiFault {
          (klamm.memory.limit.bytes)"
     )]
     TooLarge { bytes: usize, most: usize },
-    /// A response that can't be built again finds no room while it waits for its client. Or others need the room of a long fetch.
+    /// A response that can't be built again finds no room while it waits for its client.
     #[error(
         "no memory is free for a response of {bytes} bytes: if this repeats, raise the node's memory limit \
          (klamm.memory.limit.bytes)"

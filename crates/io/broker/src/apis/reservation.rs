@@ -11,11 +11,9 @@
 //! Other requests change something, and can't be repeated. The connection counts their responses.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use config::MemoryShare;
 use replicas::{MemoryBudgets, MemoryPool, ResponseRoom};
-use tokio::time::sleep;
 use wire::messages::ApiKey;
 
 use super::exchange::{ApiFault, Handled, Handling};
@@ -48,8 +46,14 @@ pub(super) const LISTINGS: [ApiKey; 22] = [
     ApiKey::DescribeShareGroupOffsets,
 ];
 
-/// How often a fetch that has waited very long looks whether others need the memory of its elements.
-const YIELD_CHECK: Duration = Duration::from_secs(2);
+/// The requests that keep a member in its group. They must not wait behind listings.
+const OF_MEMBERS: [ApiKey; 5] = [
+    ApiKey::JoinGroup,
+    ApiKey::SyncGroup,
+    ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::ShareGroupHeartbeat,
+    ApiKey::StreamsGroupHeartbeat,
+];
 
 /// The pool for the elements of a request that waits for others (RESERVE-1).
 fn own_pool(budgets: &MemoryBudgets, key: ApiKey) -> Option<&Arc<MemoryPool>> {
@@ -82,7 +86,7 @@ pub(super) fn start<Context: Send + Sync + 'static>(
     weight: usize,
     handler: Handler<Context>,
     context: Arc<Context>,
-    request: ApiRequest,
+    mut request: ApiRequest,
 ) -> Handling {
     if LISTINGS.contains(&key) {
         let handle = move |request| handler(Arc::clone(&context), request);
@@ -92,32 +96,21 @@ pub(super) fn start<Context: Send + Sync + 'static>(
         return handler(context, request);
     }
     let own_pool = own_pool(budgets, key);
-    let (has_own_pool, mut reserved) = (own_pool.is_some(), own_pool.unwrap_or(&budgets.responses).reservation());
+    let goes_first = own_pool.is_some() || OF_MEMBERS.contains(&key);
+    let mut reserved = own_pool.unwrap_or(&budgets.responses).reservation();
+    request.holds_entries = true;
     Box::pin(async move {
         // No later request may overtake this one (CONN-7).
         let pending = request.client.pending_append.try_lock();
-        if has_own_pool {
+        if goes_first {
             reserved.grow(weight).await;
         } else {
             reserved.list(weight).await;
         }
+        // Nothing may yield between these two lines, as `select!` would when the task has used up its budget.
         drop(pending);
-        tokio::select! {
-            biased;
-            handled = handler(context, request) => handled,
-            () = is_in_the_way(reserved.pool()), if has_own_pool && key != ApiKey::Produce => {
-                Err(ApiFault::NoMemory { bytes: weight })
-            }
-        }
+        handler(context, request).await
     })
-}
-
-/// Returns when a fetch must give up its elements. A client could otherwise keep them for its whole `fetch.max.wait.ms`.
-async fn is_in_the_way(pool: &MemoryPool) {
-    sleep(MemoryPool::FETCH_WAIT + YIELD_CHECK).await;
-    while pool.waiting() == 0 {
-        sleep(YIELD_CHECK).await;
-    }
 }
 
 /// See RESERVE-2.

@@ -143,8 +143,36 @@ async fn a_long_fetch_keeps_its_entries_only_while_nobody_needs_them() {
     assert!(pool.used_bytes() > 300_000);
 
     let mut other = pool.reservation();
-    let (handled, ()) = tokio::join!(parked, other.grow(pool.size_bytes()));
-    assert!(matches!(handled, Err(ApiFault::NoMemory { .. })));
+    let both = async { tokio::join!(parked, other.grow(pool.size_bytes())) };
+    let (handled, ()) = timeout(Duration::from_secs(1), both).await.unwrap();
+    assert_eq!(answer::<FetchRequest>(12, handled).error_code, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_produce_with_many_entries_is_not_overtaken_when_its_task_must_yield() {
+    let lone = small_broker().await;
+    let produce = |entries| {
+        let mut batch = BatchBuilder::new();
+        batch.append(NewRecord::new(lone.context().shared.clock.now(), "k", "v"));
+        let mut partitions = vec![produce_request::PartitionProduceData::default().with_index(7); entries];
+        partitions[0] = produce_request::PartitionProduceData::default().with_records(Some(batch.finish().unwrap()));
+        let topic = produce_request::TopicProduceData::default()
+            .with_name(TopicName(text("a")))
+            .with_partition_data(partitions);
+        ProduceRequest::default().with_acks(1).with_topic_data(vec![topic])
+    };
+    let mut first = std::pin::pin!(futures::future::maybe_done(lone.send(9, &produce(100))));
+    while tokio::task::coop::has_budget_remaining() {
+        tokio::task::coop::consume_budget().await;
+    }
+    let _ = futures::poll!(&mut first);
+    // The connection reads its next request as soon as this lock is free.
+    while lone.client.pending_append.try_lock().is_err() {
+        tokio::task::yield_now().await;
+        let _ = futures::poll!(&mut first);
+    }
+    let second = lone.ask(9, &produce(1)).await;
+    assert_eq!(second.responses[0].partition_responses[0].base_offset, 1);
 }
 
 #[tokio::test(start_paused = true)]

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
 use rpc::Permits;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 /// Offers use at most this much of a pool. The rest of a larger one is for first batches.
@@ -44,6 +44,7 @@ pub struct MemoryPool {
     lane_used_bytes: AtomicUsize,
     listings: Arc<Semaphore>,
     waiting: AtomicUsize,
+    has_waiter: Notify,
     shortages: AtomicU64,
     /// The bytes that paced transfers have moved. It wraps around.
     moved_bytes: AtomicUsize,
@@ -66,6 +67,7 @@ impl MemoryPool {
             lane_used_bytes: AtomicUsize::new(0),
             listings: Arc::new(Semaphore::new(LISTING_PARTS)),
             waiting: AtomicUsize::new(0),
+            has_waiter: Notify::new(),
             shortages: AtomicU64::new(0),
             moved_bytes: AtomicUsize::new(0),
         })
@@ -136,6 +138,14 @@ impl MemoryPool {
     /// The number of reservations that wait.
     pub fn waiting(&self) -> usize {
         self.waiting.load(Relaxed)
+    }
+
+    /// Returns once a reservation waits.
+    pub async fn until_short(&self) {
+        let notified = self.has_waiter.notified();
+        if self.waiting() == 0 {
+            notified.await;
+        }
     }
 
     /// How often a client has waited, or has got fewer records from a pool that is more than half used.
@@ -341,6 +351,7 @@ struct Waiting<'a>(&'a MemoryPool);
 impl<'a> Waiting<'a> {
     fn new(pool: &'a MemoryPool) -> Self {
         pool.waiting.fetch_add(1, Relaxed);
+        pool.has_waiter.notify_waiters();
         pool.shortages.fetch_add(1, Relaxed);
         Self(pool)
     }

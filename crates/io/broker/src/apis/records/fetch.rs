@@ -77,6 +77,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         client: &request.client,
         access,
         limits,
+        holds_entries: request.holds_entries,
         claims_replica,
         isolation,
         from_follower: version >= FOLLOWERS_SINCE,

@@ -9,6 +9,7 @@
 //! FETCH-API-4: if memory cuts a response short, the connection's next fetch begins with the first partition that was left
 //! out. So all partitions make progress, also if the client always names them in the same order.
 //! FETCH-API-5: a fetch waits for `fetch.min.bytes` only at the end of all its partitions. A consumer that is behind never waits.
+//! FETCH-API-6: a fetch ends its wait early if other fetches need the memory of its elements. So idle consumers don't hold up busy ones.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,7 @@ use partition::IsolationLevel;
 use replicas::{
     KafkaError, LogReadError, MemoryPool, Partition, ReadRequest, ReadResult, ReadWaiter, Reservation, awaits_download,
 };
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use types::{ErrorCode, PartitionIndex};
 use wire::FetchPartition;
 use wire::messages::FetchRequest;
@@ -31,6 +32,8 @@ use crate::apis::exchange::timeout;
 use crate::clients::{ClientConnection, Notice};
 use crate::context::BrokerContext;
 
+/// The shortest wait under FETCH-API-6, so that idle consumers don't spin.
+const WAIT_MIN: Duration = Duration::from_millis(100);
 /// The longest pause between two looks of a fetch that has too few bytes.
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
@@ -86,6 +89,7 @@ pub(super) struct Reader<'a> {
     pub(super) client: &'a ClientConnection,
     pub(super) access: RequestAccess<'a>,
     pub(super) limits: Limits,
+    pub(super) holds_entries: bool,
     /// Whether the client sent a replica id but lacks the CLUSTER_ACTION permission. If so, every partition is refused,
     /// as in Kafka.
     pub(super) claims_replica: bool,
@@ -134,6 +138,7 @@ impl Reader<'_> {
                     // serving follower reads, and the client returns to the leader.
                     () = lease.over(), if follows => true,
                     () = self.broker.departures.due(self.client, Notice::Fetch) => false,
+                    () = self.is_in_the_way(arrived), if self.holds_entries => false,
                 }
             };
             if timeout_at(deadline, reads_again).await != Ok(true) {
@@ -143,6 +148,12 @@ impl Reader<'_> {
                 };
             }
         }
+    }
+
+    /// Returns when the fetch must respond (FETCH-API-6).
+    async fn is_in_the_way(&self, arrived: Instant) {
+        self.broker.shared.budgets.fetch_entries.until_short().await;
+        sleep_until(arrived + WAIT_MIN).await;
     }
 
     fn max_wait(&self, round: &Round) -> Duration {

@@ -24,6 +24,9 @@ use crate::apis::records::fetch::WAIT_MAX;
 use crate::clients::QuotaKind;
 use crate::context::{ApiRequest, BrokerContext};
 
+/// The longest wait of a request that keeps memory for its elements. The next one of its session is small, and waits in full.
+const LARGE_WAIT_MAX: Duration = Duration::from_millis(500);
+
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = &request.header;
     let body: ShareFetchRequest = decode(header, request.body.clone())?;
@@ -43,7 +46,10 @@ async fn answer(
 ) -> Result<ShareFetchResponse, ErrorCode> {
     let ids = (body.group_id.as_ref(), body.member_id.as_ref());
     let member = MemberRequest::admit(broker, request, ids, body.share_session_epoch)?;
-    let limits = limits(body, broker.config.network.fetch_max_bytes as usize)?;
+    let mut limits = limits(body, broker.config.network.fetch_max_bytes as usize)?;
+    if request.holds_entries {
+        limits.deadline = limits.deadline.min(Instant::now() + LARGE_WAIT_MAX);
+    }
     let mut acknowledgements = acknowledgements(body);
     if body.share_session_epoch == OPENING_EPOCH && acknowledgements.has_any() {
         return Err(ErrorCode::InvalidRequest);
