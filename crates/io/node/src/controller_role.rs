@@ -58,10 +58,6 @@ pub(crate) async fn start<P: Ports>(
     quorum_config.mark_refusal = cluster_mark::refusal(config, environment.file_system.as_ref());
     quorum_config.accepts_loss = config.accepts_metadata_loss;
     quorum_config.restore_source = restore_source(config, environment);
-    if let Ok(Some(noted)) = storage::MetaProperties::read(environment.file_system.as_ref(), &config.metadata_log_dir) {
-        quorum_config.noted_directory_id = noted.directory_id;
-        quorum_config.noted_cluster_id = noted.cluster_id;
-    }
     quorum_config.formatted_for = named.formatted;
     quorum_config.snapshot_bytes = config.quorum.snapshot_after_bytes;
     quorum_config.voters = voters(config);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rpc::Delays;
 use tokio::sync::watch;
-use types::{BrokerId, ClusterId, DirectoryId};
+use types::{BrokerId, ClusterId};
 
 use crate::RestoreSource;
 
@@ -85,10 +85,6 @@ pub struct QuorumConfig {
     /// The cluster that the node's log directories belong to. If it is set, the node neither joins another cluster nor
     /// creates a new one.
     pub registered_in: Option<ClusterId>,
-    /// The directory id in the `meta.properties` beside the metadata log. It stands in for a lost file `identity`.
-    pub noted_directory_id: Option<DirectoryId>,
-    /// The cluster id in that file.
-    pub noted_cluster_id: Option<ClusterId>,
     /// Set if the node's mark file shows that it has been in a cluster. The node then takes no part in creating a
     /// cluster, and gives this reason. It still joins an existing one.
     pub mark_refusal: Option<String>,
@@ -161,8 +157,6 @@ impl QuorumConfig {
             directory,
             cluster_id: None,
             registered_in: None,
-            noted_directory_id: None,
-            noted_cluster_id: None,
             mark_refusal: None,
             formatted_for: None,
             voters: Vec::new(),

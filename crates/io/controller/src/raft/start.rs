@@ -15,7 +15,7 @@ use super::files::origin::Origin;
 use super::files::snapshots::Snapshots;
 use super::log_store::LogStore;
 use super::members::learner_terms::{LearnerTerms, pass_learner_terms};
-use super::members::{bootstrap, copied, lost_identity};
+use super::members::{bootstrap, copied, recover};
 use super::network::{Network, Votes, Wire};
 use super::node::Node;
 use super::peers::Peers;
@@ -86,11 +86,12 @@ async fn open(
     identity: Identity,
 ) -> Result<Arc<Node>, QuorumError> {
     let raft_config = raft_config(config)?;
+    let identity = Arc::new(identity);
     let fatal = watch::Sender::new(None);
     let log = LogStore::open(config, Arc::clone(file_system), fatal.clone())?;
     let snapshots = Arc::new(Snapshots::open(Arc::clone(file_system), &config.directory)?);
     check_history(&log, &snapshots)?;
-    let identity = Arc::new(lost_identity::restore(identity, config, &log, &snapshots)?);
+    check_admissible(config, &identity, &log, &snapshots)?;
     let applied = Arc::new(Applied::new(config.recent_bytes));
     let cached = config
         .image_cache
@@ -200,6 +201,31 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
         ..Config::default()
     };
     raft.validate().map_err(|error| QuorumError::Config(error.to_string()))
+}
+
+/// Fails if this node has written the log as the only voter, under another directory id. Nobody could admit the new id.
+fn check_admissible(
+    config: &QuorumConfig,
+    identity: &Identity,
+    log: &LogStore,
+    snapshots: &Snapshots,
+) -> Result<(), QuorumError> {
+    if identity.has_voted() {
+        return Ok(());
+    }
+    let Some(membership) = recover::stored_membership(log, snapshots)? else {
+        return Ok(());
+    };
+    let is_lost_self =
+        |member: &Member| member.node_id == config.node_id && member.directory_id != identity.directory_id;
+    if membership.nodes().next().is_some() && membership.nodes().all(|(_, member)| is_lost_self(member)) {
+        return Err(QuorumError::Raft(format!(
+            "{} and its copy are lost, and this node is the only voter: put the file back from a backup, or see \
+             docs/guide/lost-metadata.md",
+            config.directory.join("identity").display()
+        )));
+    }
+    Ok(())
 }
 
 /// Fails if the log's purged entries aren't all contained in a snapshot.

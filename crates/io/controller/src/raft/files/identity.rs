@@ -7,6 +7,9 @@
 //! The file also counts the forced recoveries of the quorum (RAFT-7). A voter that the recovery removed may return with
 //! its old disk, and must then neither vote nor lead. A recovery keeps the cluster id, so such a voter is recognised
 //! only by its lower count of recoveries.
+//!
+//! `identity.copy` stands in for a lost file. With a new directory id, a single voter would wait for ever to be admitted. The
+//! copy is written first, so it is never the older one.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -26,13 +29,13 @@ use crate::raft::files::slot_file::{SlotFile, about};
 use crate::raft::runtime::run_blocking;
 use crate::raft::{QuorumConfig, QuorumError, proto};
 
+const COPY: &str = "identity.copy";
+
 /// This node's identity. It holds the lock on the directory.
 #[derive(Debug)]
 pub(crate) struct Identity {
     node_id: BrokerId,
     pub(crate) directory_id: DirectoryId,
-    /// Whether this start has found no stored identity.
-    pub(crate) is_new: bool,
     directory: PathBuf,
     configured: Option<ClusterId>,
     /// The cluster that the node's directories belong to.
@@ -47,6 +50,8 @@ pub(crate) struct Identity {
 #[derive(Debug)]
 struct Stored {
     file: SlotFile,
+    /// `None` if the disk had no room for it.
+    copy: Option<SlotFile>,
     voted: bool,
     recoveries: u64,
     replaces_voter: bool,
@@ -74,7 +79,8 @@ impl Identity {
                 "failed to make the metadata log directory private"
             );
         }
-        let (file, bytes) = SlotFile::open(files.as_ref(), &config.directory.join("identity"), true)?;
+        let (file, bytes) = open_or_restore(files.as_ref(), &config.directory)?;
+        let copy = open_copy(files.as_ref(), &config.directory, bytes.as_ref())?;
         let found = bytes.map(|bytes| check_stored(config, bytes)).transpose()?;
         let blank = found.is_none();
         let new = || DirectoryId(new_uuid(config.seed));
@@ -88,13 +94,13 @@ impl Identity {
         let identity = Self {
             node_id: config.node_id,
             directory_id,
-            is_new: blank,
             directory: config.directory.clone(),
             configured: config.cluster_id.clone(),
             registered_in: config.registered_in.clone().or_else(|| config.formatted_for.clone()),
             cluster_id: watch::Sender::new(cluster_id),
             stored: Mutex::new(Stored {
                 file,
+                copy,
                 voted: stored.voted,
                 recoveries: stored.recoveries,
                 replaces_voter: stored.replaces_voter,
@@ -118,17 +124,18 @@ impl Identity {
         // A node that was never a voter may have its cluster id from `kafka-storage.sh format`.
         let replaces_voter = self.has_voted() || self.replaces_voter();
         let cluster_id = self.cluster_id().filter(|_| !replaces_voter);
-        let (file, _) = SlotFile::open(files, &self.directory.join("identity"), true)?;
+        let (file, bytes) = open_or_restore(files, &self.directory)?;
+        let copy = open_copy(files, &self.directory, bytes.as_ref())?;
         let anew = Self {
             node_id: self.node_id,
             directory_id: DirectoryId(new_uuid(self.seed)),
-            is_new: false,
             directory: self.directory.clone(),
             configured: self.configured.clone(),
             registered_in: self.registered_in.clone(),
             cluster_id: watch::Sender::new(cluster_id.clone()),
             stored: Mutex::new(Stored {
                 file,
+                copy,
                 voted: false,
                 recoveries: 0,
                 replaces_voter,
@@ -142,20 +149,12 @@ impl Identity {
         Ok(anew)
     }
 
-    /// Durably takes the ids of the voter that has written this directory's log.
-    pub(crate) fn of_voter(mut self, directory_id: DirectoryId, cluster_id: &ClusterId) -> std::io::Result<Self> {
-        self.directory_id = directory_id;
-        self.store(Some(cluster_id), |stored| stored.voted = true)?;
-        self.cluster_id.send_replace(Some(cluster_id.clone()));
-        Ok(self)
-    }
-
-    /// Deletes all files of the metadata log directory, except `identity` and the lock file.
+    /// Deletes all files of the metadata log directory, except `identity`, its copy and the lock file.
     fn empty(&self, files: &dyn FileSystem) -> std::io::Result<()> {
         for name in files.read_dir(&self.directory)? {
             let path = self.directory.join(&name);
             match name.as_str() {
-                "identity" | "lock" => {}
+                "identity" | COPY | "lock" => {}
                 _ if files.is_dir(&path)? => files.remove_dir_all(&path)?,
                 _ => files.remove_file(&path)?,
             }
@@ -272,17 +271,57 @@ impl Identity {
             replaces_voter: stored.replaces_voter,
             emptying: stored.emptying,
         };
-        run_blocking(|| stored.file.write_durably(&encoded.encode_to_vec()))
+        let (Stored { file, copy, .. }, bytes) = (&mut *stored, encoded.encode_to_vec());
+        run_blocking(|| {
+            copy.iter_mut()
+                .chain([file])
+                .try_for_each(|it| it.write_durably(&bytes))
+        })
+    }
+}
+
+/// Opens the file `identity`, and writes it again from its copy if it is missing.
+fn open_or_restore(files: &dyn FileSystem, directory: &Path) -> std::io::Result<(SlotFile, Option<Bytes>)> {
+    let (path, copy) = (directory.join("identity"), directory.join(COPY));
+    let (mut file, mut bytes) = SlotFile::open(files, &path, true)?;
+    if bytes.is_none()
+        && files.exists(&copy)?
+        && let (_, Some(copied)) = SlotFile::open(files, &copy, false)?
+    {
+        tracing::warn!(file = %path.display(), "restoring a lost file of the metadata log from its copy");
+        file.write_durably(&copied)?;
+        bytes = Some(copied);
+    }
+    Ok((file, bytes))
+}
+
+/// Opens the copy, and makes it equal to the file. A full disk doesn't prevent the start.
+fn open_copy(files: &dyn FileSystem, directory: &Path, bytes: Option<&Bytes>) -> std::io::Result<Option<SlotFile>> {
+    let path = directory.join(COPY);
+    let opened = SlotFile::open(files, &path, false).and_then(|(mut copy, copied)| {
+        if let Some(bytes) = bytes.filter(|bytes| copied.as_ref() != Some(bytes)) {
+            copy.write_durably(bytes)?;
+        }
+        Ok(copy)
+    });
+    match opened {
+        Err(error) if storage::is_full(&error) => {
+            // It would become older than the file.
+            if files.exists(&path)? {
+                files.remove_file(&path)?;
+            }
+            Ok(None)
+        }
+        opened => opened.map(Some),
     }
 }
 
 /// Reads the node id stored in a metadata log directory, without locking the directory. `None` when there is no log.
 pub(crate) fn stored_node(files: &dyn FileSystem, directory: &Path) -> Result<Option<BrokerId>, QuorumError> {
-    let path = directory.join("identity");
-    if !files.exists(&path)? {
+    if !files.exists(&directory.join("identity"))? && !files.exists(&directory.join(COPY))? {
         return Ok(None);
     }
-    let (_, stored) = SlotFile::open(files, &path, true)?;
+    let (_, stored) = open_or_restore(files, directory)?;
     let stored = stored
         .map(proto::StoredIdentity::decode)
         .transpose()

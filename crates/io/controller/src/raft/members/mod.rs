@@ -5,7 +5,6 @@ pub(crate) mod copied;
 pub(super) mod founding;
 pub(crate) mod learner_terms;
 mod listeners;
-pub(super) mod lost_identity;
 pub(crate) mod membership;
 pub(crate) mod moved;
 pub(crate) mod promises;

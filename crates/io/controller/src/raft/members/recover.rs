@@ -144,7 +144,7 @@ impl Survivor {
 }
 
 /// The newest membership in the log or its snapshots.
-pub(super) fn stored_membership(log: &LogStore, snapshots: &Snapshots) -> io::Result<Option<Membership>> {
+pub(in crate::raft) fn stored_membership(log: &LogStore, snapshots: &Snapshots) -> io::Result<Option<Membership>> {
     if let Some(membership) = log.last_membership()? {
         return Ok(Some(membership));
     }

@@ -239,9 +239,7 @@ async fn voters_that_have_all_lost_their_identity_file_get_it_back() {
             storage::FileSystem::remove_file(&cluster.disks[&node], "/metadata/identity".as_ref()).unwrap();
         }
         for (node, status) in (1..).zip(before) {
-            let mut config = cluster.config(node);
-            config.noted_directory_id = Some(status.directory_id);
-            config.noted_cluster_id.clone_from(&status.cluster_id);
+            let config = cluster.config(node);
             let after = cluster.start_with(node, config).await.unwrap().status();
             assert_eq!(
                 (after.directory_id, after.cluster_id),
@@ -263,4 +261,20 @@ async fn a_single_voter_without_its_vote_file_leads_in_a_new_term() {
     cluster.start_with(1, config).await.unwrap();
     assert_eq!(cluster.write("after").await, MetadataOffset(offset.0 + 1));
     assert!(cluster.node(1).status().term > term);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_single_voter_without_its_identity_and_the_copy_names_the_file_at_each_start() {
+    let mut cluster = Cluster::started(1).await;
+    cluster.write("before").await;
+    cluster.kill(1).await;
+    for file in ["/metadata/identity", "/metadata/identity.copy"] {
+        storage::FileSystem::remove_file(&cluster.disks[&1], file.as_ref()).unwrap();
+    }
+    for _ in 0..2 {
+        let mut config = cluster.config(1);
+        config.seed = Some(4711);
+        let error = cluster.start_with(1, config).await.map(drop).unwrap_err().to_string();
+        assert!(error.contains("/metadata/identity and its copy are lost"), "{error}");
+    }
 }
