@@ -5,7 +5,9 @@ use std::process::ExitCode;
 use admin::brokers::describe_cluster;
 use admin::connection::Connection;
 use admin::error_advice::accepted;
+use admin::quorum::describe_quorum;
 use anyhow::{Result, bail};
+use terminal::output::note;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{BrokerId, DescribeClusterResponse, UnregisterBrokerRequest, UnregisterControllerRequest};
 
@@ -71,7 +73,17 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
         }
         Command::UnregisterController => {
             let id = id?;
+            let quorum = describe_quorum(&mut connection.connect().await?).await;
             unregister_controller(connection, id).await?;
+            if quorum.is_ok_and(|it| {
+                !it.replicas
+                    .iter()
+                    .any(|known| known.node == id && known.address.is_some())
+            }) {
+                note(&format!(
+                    "Nothing has changed, because the metadata quorum had no controller {id}."
+                ));
+            }
             format!("Controller {id} is no longer registered.")
         }
     })?;

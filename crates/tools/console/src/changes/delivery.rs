@@ -111,12 +111,14 @@ impl Delivery {
         })
     }
 
-    /// The plan that writes the record. It rests on the record's bytes, which also name their schema.
+    /// The plan that writes the record. It rests on the bytes that name the schemas, because Protobuf's maps have no fixed order.
     pub(super) fn into_plan(mut self, viewer: Arc<Viewer>, effect: Markup, command: Option<CommandLine>) -> Plan {
         let (record, findings) = (self.record.clone(), std::mem::take(&mut self.findings));
         let headers = Vec::from_iter(record.headers.iter().map(|it| (&it.key, &it.value)));
         let plan = Plan::new(effect, command, self.send(viewer)).with_figures(findings);
-        plan.resting_on((&record.key, &record.value, headers))
+        let parts =
+            [&record.key, &record.value].map(|part| part.as_ref().map(|bytes| (bytes.len(), bytes.first_chunk::<5>())));
+        plan.resting_on((parts, headers))
     }
 
     /// Writes the record, and leads to its side panel.

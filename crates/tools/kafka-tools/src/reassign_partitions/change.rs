@@ -32,14 +32,15 @@ pub(super) async fn execute(state: &mut ClusterState, plan: &[PlannedReplicas], 
         return Err(Error::new(Terse(EXISTING.to_owned())));
     }
     let live = state.brokers.ids();
-    let named: BTreeSet<i32> = plan
-        .iter()
-        .flat_map(|planned| planned.replicas.iter().copied())
-        .collect();
     let current = state.current(plan)?;
     let holders: BTreeSet<i32> = current.values().flatten().copied().collect();
     // Unlike in Kafka's tool, a broker that is down may keep its replicas.
-    if let Some(unknown) = named.iter().find(|id| !live.contains(id) && !holders.contains(id)) {
+    let added = plan.iter().flat_map(|planned| {
+        let held = current.get(&planned.place());
+        let replicas = planned.replicas.iter();
+        replicas.filter(move |id| !held.is_some_and(|held| held.contains(id)))
+    });
+    if let Some(unknown) = added.filter(|id| !live.contains(id)).min() {
         bail!("Unknown broker id {unknown}");
     }
     let directories = state.directories(&holders).await?;

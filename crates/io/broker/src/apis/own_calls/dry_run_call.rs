@@ -52,7 +52,10 @@ async fn answer(
         Change::DeleteRecords(_) => delete_records::dry_run(broker, permitted(Operation::Delete)?)?,
         Change::DeleteTopic(_) => delete_topics::dry_run(broker, access, &topic)?,
         Change::Retention(setting) => {
-            reply.retained = retained(broker, &image, permitted(Operation::AlterConfigs)?, setting).await;
+            let found = permitted(Operation::AlterConfigs)?;
+            if access.may_see(Operation::Describe, Resource::topic(&topic)) {
+                reply.retained = retained(broker, &image, found, setting).await;
+            }
         }
         Change::ElectPreferred(_) => {
             let checked = access.check(Operation::Alter, Resource::CLUSTER);

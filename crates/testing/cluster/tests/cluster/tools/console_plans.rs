@@ -158,6 +158,13 @@ fn the_dialogs_of_topics_and_records() {
     .apply();
     assert_eq!(site.partitions("t", "endOffset"), json!([0, 0, 1, 1]));
 
+    site.run("topic create maps");
+    let proto = r#"syntax = "proto3"; message M { map<string, int32> m = 1; }"#;
+    let proto = [("subject", "maps-value"), ("type", "PROTOBUF"), ("schema", proto)];
+    site.open("register-schema", &proto, "first version").apply();
+    let map = [("value", r#"{"m":{"a":1,"b":2,"c":3,"d":4,"e":5,"f":6,"g":7,"h":8}}"#)];
+    site.open("produce&topic=maps", &map, "version 1 of maps-value").apply();
+
     site.run("topic create small -c cleanup.policy=compact -c max.message.bytes=200");
     site.run("topic alter t -c klamm.schema.value=id");
     site.run("group reset-offsets g -t t --to-latest --execute");
