@@ -98,6 +98,83 @@ async fn what_can_never_fit_is_refused_at_once() {
     }
 }
 
+fn fetch_of(partitions: usize, max_wait_ms: i32) -> FetchRequest {
+    let partition = fetch_request::FetchPartition::default().with_partition_max_bytes(1000);
+    let topic = fetch_request::FetchTopic::default()
+        .with_topic(TopicName(text("a")))
+        .with_partitions(vec![partition; partitions]);
+    FetchRequest::default()
+        .with_max_wait_ms(max_wait_ms)
+        .with_min_bytes(1)
+        .with_topics(vec![topic])
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_entries_of_requests_that_wait_for_others_are_reserved_first() {
+    let lone = small_broker().await;
+    let budgets = &lone.context().shared.budgets;
+    let topic = produce_request::TopicProduceData::default().with_partition_data(vec![Default::default(); 1000]);
+    let produce = ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]);
+    let sync = SyncGroupRequest::default().with_assignments(vec![Default::default(); 1000]);
+    let subscribed = Some(vec![TopicName(text("a")); 1000]);
+    let heartbeat = ConsumerGroupHeartbeatRequest::default().with_subscribed_topic_names(subscribed);
+    let waits = async |pool, send: &dyn Fn() -> Handling| {
+        let all = fill(pool);
+        let mut waiting = send();
+        assert!(timeout(Duration::from_secs(5), &mut waiting).await.is_err());
+        assert_eq!(pool.waiting(), 1);
+        drop(all);
+        assert!(waiting.await.is_ok());
+        lone.client.response_room.lock().take();
+        assert_eq!(pool.used_bytes(), 0);
+    };
+    waits(&budgets.produce_entries, &|| lone.send(9, &produce)).await;
+    waits(&budgets.fetch_entries, &|| lone.send(12, &fetch_of(1000, 0))).await;
+    waits(&budgets.responses, &|| lone.send(4, &sync)).await;
+    waits(&budgets.responses, &|| lone.send(0, &heartbeat)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_fetch_keeps_its_entries_only_while_nobody_needs_them() {
+    let lone = small_broker().await;
+    let pool = &lone.context().shared.budgets.fetch_entries;
+    let mut parked = lone.send(12, &fetch_of(1000, 600_000));
+    assert!(timeout(Duration::from_secs(100), &mut parked).await.is_err());
+    assert!(pool.used_bytes() > 300_000);
+
+    let mut other = pool.reservation();
+    let both = async { tokio::join!(parked, other.grow(pool.size_bytes())) };
+    let (handled, ()) = timeout(Duration::from_secs(1), both).await.unwrap();
+    assert_eq!(answer::<FetchRequest>(12, handled).error_code, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_produce_with_many_entries_is_not_overtaken_when_its_task_must_yield() {
+    let lone = small_broker().await;
+    let produce = |entries| {
+        let mut batch = BatchBuilder::new();
+        batch.append(NewRecord::new(lone.context().shared.clock.now(), "k", "v"));
+        let mut partitions = vec![produce_request::PartitionProduceData::default().with_index(7); entries];
+        partitions[0] = produce_request::PartitionProduceData::default().with_records(Some(batch.finish().unwrap()));
+        let topic = produce_request::TopicProduceData::default()
+            .with_name(TopicName(text("a")))
+            .with_partition_data(partitions);
+        ProduceRequest::default().with_acks(1).with_topic_data(vec![topic])
+    };
+    let mut first = std::pin::pin!(futures::future::maybe_done(lone.send(9, &produce(100))));
+    while tokio::task::coop::has_budget_remaining() {
+        tokio::task::coop::consume_budget().await;
+    }
+    let _ = futures::poll!(&mut first);
+    // The connection reads its next request as soon as this lock is free.
+    while lone.client.pending_append.try_lock().is_err() {
+        tokio::task::yield_now().await;
+        let _ = futures::poll!(&mut first);
+    }
+    let second = lone.ask(9, &produce(1)).await;
+    assert_eq!(second.responses[0].partition_responses[0].base_offset, 1);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_coordinators_answer_without_room_is_asked_for_again() {
     let (lone, group) = (member().await, GroupId(text("g")));

@@ -226,3 +226,55 @@ async fn three_nodes_with_threads_of_their_own_survive_the_loss_of_the_leader() 
         quorum.shutdown().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn voters_that_have_all_lost_their_identity_file_get_it_back() {
+    for voters in [1, 3] {
+        let mut cluster = Cluster::started(voters).await;
+        let offset = cluster.write("before").await;
+        cluster.agree(offset).await;
+        let before = Vec::from_iter((1..=voters).map(|node| cluster.node(node).status()));
+        for node in 1..=voters {
+            cluster.kill(node).await;
+            storage::FileSystem::remove_file(&cluster.disks[&node], "/metadata/identity".as_ref()).unwrap();
+        }
+        for (node, status) in (1..).zip(before) {
+            let config = cluster.config(node);
+            let after = cluster.start_with(node, config).await.unwrap().status();
+            assert_eq!(
+                (after.directory_id, after.cluster_id),
+                (status.directory_id, status.cluster_id)
+            );
+        }
+        assert_eq!(cluster.write("after").await, MetadataOffset(offset.0 + 1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_single_voter_without_its_vote_file_leads_in_a_new_term() {
+    let mut cluster = Cluster::started(1).await;
+    let offset = cluster.write("before").await;
+    let term = cluster.node(1).status().term;
+    cluster.kill(1).await;
+    storage::FileSystem::remove_file(&cluster.disks[&1], "/metadata/vote".as_ref()).unwrap();
+    let config = cluster.config(1);
+    cluster.start_with(1, config).await.unwrap();
+    assert_eq!(cluster.write("after").await, MetadataOffset(offset.0 + 1));
+    assert!(cluster.node(1).status().term > term);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_single_voter_without_its_identity_and_the_copy_names_the_file_at_each_start() {
+    let mut cluster = Cluster::started(1).await;
+    cluster.write("before").await;
+    cluster.kill(1).await;
+    for file in ["/metadata/identity", "/metadata/identity.copy"] {
+        storage::FileSystem::remove_file(&cluster.disks[&1], file.as_ref()).unwrap();
+    }
+    for _ in 0..2 {
+        let mut config = cluster.config(1);
+        config.seed = Some(4711);
+        let error = cluster.start_with(1, config).await.map(drop).unwrap_err().to_string();
+        assert!(error.contains("/metadata/identity and its copy are lost"), "{error}");
+    }
+}

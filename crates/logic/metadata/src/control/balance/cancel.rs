@@ -18,7 +18,7 @@ impl Situation<'_> {
     pub(super) fn is_to_cancel(&self, id: TopicIdPartition, moved: &BalancerMove) -> bool {
         let image = self.image;
         let fails = |broker: BrokerId| {
-            // A move ends only when all its replicas are in sync. So a dead one that must leave needs a new plan.
+            // A move may have to wait for any of its replicas. So a dead one that must leave needs a new plan.
             let is_gone = self.is_dead_for(broker, 0) && self.is_leaving(broker);
             let takes_nothing = image.broker(broker).is_none()
                 || self.is_dead_for(broker, FENCED_TARGET_MS)
@@ -61,7 +61,7 @@ pub(super) fn cancel(
             .chain(&partition.last_known_elr);
         in_sync.count() >= min_isr.effective(replicas.len()) || electable.all(|replica| replicas.contains(replica))
     };
-    // A move that keeps a dead replica never ends. If the min ISR needs its new replica, that one replaces the dead one.
+    // If the min ISR needs a new replica that has arrived, that one replaces a dead one.
     let lagging = difference(&partition.removing, &partition.isr);
     let lagging_or_dead = lagging.iter().copied().chain(image.dead_brokers()).collect();
     let choices: [Vec<BrokerId>; 2] = [lagging, lagging_or_dead];
