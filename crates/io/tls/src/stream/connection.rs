@@ -39,7 +39,8 @@ impl Stream {
         Self(Transport::Tls(Box::new(Encrypted::new(tls))))
     }
 
-    /// Makes reads and writes fail from the first read at which the peer is no longer trusted.
+    /// Makes reads fail once the peer is no longer trusted. Writes go on, because the request that has changed the truststore
+    /// may still need its response.
     pub(crate) fn read_while_trusted(&mut self, trust: PeerTrust) {
         if let Transport::Tls(tls) = &mut self.0 {
             tls.trust = Some(trust);

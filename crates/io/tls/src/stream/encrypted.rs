@@ -35,7 +35,7 @@ macro_rules! with_parts {
 /// A TLS connection after its handshake.
 pub(super) struct Encrypted {
     tls: TlsStream<Socket>,
-    /// The peer's fatal alert, its violation of the protocol, or the end of the trust in it. Each ends reads and writes.
+    /// The peer's fatal alert, or its violation of the protocol. Each ends reads and writes.
     failure: Option<Error>,
     pub(super) trust: Option<PeerTrust>,
 }
@@ -79,10 +79,10 @@ impl Encrypted {
         &mut self,
         read: impl FnOnce(Pin<&mut TlsStream<Socket>>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
-        if let (None, Some(trust)) = (&self.failure, &mut self.trust) {
-            self.failure = trust.check().err();
-        }
         self.check()?;
+        if let Some(trust) = &mut self.trust {
+            trust.check().map_err(|alert| failed(&alert))?;
+        }
         match read(Pin::new(&mut self.tls)) {
             Poll::Pending => {
                 // tokio-rustls would keep a warning until the next write. A peer that has asked for a renegotiation
@@ -124,7 +124,7 @@ impl Encrypted {
                 ErrorKind::InvalidData,
                 HandshakeError::from_alert(*alert),
             )),
-            Some(other) => Err(io::Error::new(ErrorKind::InvalidData, format!("TLS failed: {other}"))),
+            Some(other) => Err(failed(other)),
         }
     }
 }
@@ -142,6 +142,10 @@ impl Drop for Encrypted {
         }
         with_parts!(&mut self.tls, send_queued);
     }
+}
+
+fn failed(error: &Error) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, format!("TLS failed: {error}"))
 }
 
 fn end_handshake<Side>(socket: &mut Socket, connection: &mut ConnectionCommon<Side>) {

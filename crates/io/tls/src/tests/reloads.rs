@@ -70,7 +70,10 @@ async fn a_connection_ends_when_its_authority_leaves_the_truststore() {
     for (mut accepted, mut client, stays) in connections {
         client.write_u8(9).await.unwrap();
         assert_eq!(accepted.read_u8().await.ok(), stays.then_some(9));
-        assert_eq!(accepted.write_u8(9).await.is_ok(), stays);
+        assert!(stays || accepted.read_u8().await.is_err());
+        // The response to an earlier request still arrives.
+        accepted.write_u8(8).await.unwrap();
+        assert_eq!(client.read_u8().await.unwrap(), 8);
     }
 }
 
