@@ -109,6 +109,7 @@ export function watchForms() {
   document.addEventListener("input", (event) => {
     const form = around(event, "form[data-filter], form[data-preview]");
     if (!(form instanceof HTMLFormElement) || around(event, "[data-on-enter]")) return;
+    form.querySelector("#failure")?.replaceChildren();
     clearTimeout(timer);
     const act = () => (form.hasAttribute("data-filter") ? filter(form, "replace") : post(form));
     timer = setTimeout(act, around(event, "select, [type=checkbox], [type=radio]") ? 0 : TYPING_PAUSE_MS);

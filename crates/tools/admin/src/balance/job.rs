@@ -110,7 +110,10 @@ impl Job {
                 replacement,
                 remove,
             } => {
-                let target = replacement.map_or_else(|| "the other brokers".to_owned(), |id| format!("broker {id}"));
+                let target = replacement.map_or_else(
+                    || "the other brokers".to_owned(),
+                    |id| format!("broker {id}, or to others where it can't take them"),
+                );
                 let end = if remove {
                     "be unregistered once it is empty and has stopped."
                 } else {

@@ -115,7 +115,7 @@ impl DescribeArgs {
         self.output.write(&topics, |topics| match topics.is_empty() {
             true if !is_current => "unknown without an active controller; last known: no such partitions".to_owned(),
             true if filtered => "no such partitions".to_owned(),
-            true => completed("no topics yet; create one with `klamm topic create NAME`"),
+            true => completed("no topics that you may see; create one with `klamm topic create NAME`"),
             false => topics.iter().map(render).collect::<Vec<_>>().join("\n\n"),
         })
     }

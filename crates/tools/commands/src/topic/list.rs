@@ -36,7 +36,7 @@ impl ListArgs {
         let topics = list_topics(&mut cluster, self.exclude_internal).await?;
         self.output.write(&topics, |topics| {
             if topics.is_empty() {
-                return completed("no topics yet; create one with `klamm topic create NAME`");
+                return completed("no topics that you may see; create one with `klamm topic create NAME`");
             }
             // The last column appears only if it marks a topic.
             let columns = 3 + usize::from(topics.iter().any(|topic| topic.internal));

@@ -22,8 +22,8 @@ use crate::visit::Visit;
 struct Shift {
     /// The partitions that would get a new leader.
     places: Vec<TopicPartition>,
-    /// The number of partitions that each broker would lead in addition.
-    gains: BTreeMap<i32, usize>,
+    /// How many partitions each broker would lead more, or fewer.
+    gains: BTreeMap<i32, isize>,
     /// The partitions whose preferred replica can't take over.
     blocked: usize,
 }
@@ -57,7 +57,9 @@ async fn plan(visit: &Visit) -> Result<Plan, Hold> {
             "Moves " (format::plural(places.len(), "leader")) ". Clients follow at once, and no records are copied."
             (blocked.unwrap_or_default())
         }
-        (ui::facts(gains.iter().map(|(id, gain)| (format!("Broker {id}"), html! { "leads " (gain) " more" }))))
+        (ui::facts(gains.iter().filter(|(_, gain)| **gain != 0).map(|(id, gain)| {
+            (format!("Broker {id}"), html! { "leads " (gain.abs()) @if *gain > 0 { " more" } @else { " fewer" } })
+        })))
         (unless_checked(electable.is_some()))
     };
     let premise = places.clone();
@@ -102,6 +104,9 @@ impl Shift {
             let is_in_sync = partition.isr.contains(first) && !partition.offline_replicas.contains(first);
             if electable.map_or(is_in_sync, |all| all.contains(&place)) {
                 *shift.gains.entry(*first).or_default() += 1;
+                if let Some(old) = partition.leader {
+                    *shift.gains.entry(old).or_default() -= 1;
+                }
                 shift.places.push(place);
             } else {
                 shift.blocked += 1;
@@ -125,7 +130,7 @@ mod tests {
         let Shift { places, gains, blocked } = Shift::of(&topics, None);
         assert_eq!(
             (places, gains, blocked),
-            (vec![("t".to_owned(), 1)], [(1, 1)].into(), 1)
+            (vec![("t".to_owned(), 1)], [(1, 1), (2, -1)].into(), 1)
         );
         assert_eq!(Shift::of(&topics, Some(&BTreeSet::new())).blocked, 2);
     }

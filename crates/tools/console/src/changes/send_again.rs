@@ -38,7 +38,7 @@ pub(super) async fn send_again(visit: &Visit, form: &Form<'_>) -> Draft {
     let fields = html! {
         div.fields {
             (Field::new("target", "To topic").required().suggests("known-topics").text(target))
-            (Field::new("partition", "Partition").placeholder("By the key").number(form.text("partition")))
+            (Field::new("partition", "Partition").placeholder("Automatic").number(form.text("partition")))
         }
         (suggestions("known-topics", topics.filter(|topic| !topic.internal).map(|topic| &topic.topic)))
     };
@@ -82,7 +82,9 @@ async fn plan(visit: &Visit, form: &Form<'_>, target: &str) -> Result<Plan, Hold
         @if let Presence::Unknown(why) = &presence {
             (warning(format::prose(&format!("The topic's schema couldn't be looked up, and the copy has none. {why}"))))
         }
-        @if stored.standing != Standing::Committed {
+        @if stored.standing == Standing::Aborted {
+            (warning("The record's transaction was aborted. All consumers will get the copy."))
+        } @else if stored.standing == Standing::Undecided {
             (warning("The record's transaction isn't known to be committed. All consumers will get the copy."))
         }
     };

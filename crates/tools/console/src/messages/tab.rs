@@ -17,6 +17,8 @@ use crate::visit::Visit;
 const LIST_TIME: Duration = Duration::from_millis(800);
 /// How long the first render searches.
 const SEARCH_TIME: Duration = Duration::from_millis(150);
+/// The interval at which the first render looks whether its page is full.
+const LOOK_TIME: Duration = Duration::from_millis(1);
 
 /// The body of a topic's first tab.
 pub(crate) async fn tab(visit: &Visit, page: &mut Page) -> Markup {
@@ -60,7 +62,9 @@ async fn read(visit: &Visit, wish: &Wish, time: Duration, unfinished: Phase) -> 
     let _turn = wish.turn(&visit.viewer).await;
     let deadline = Instant::now() + time;
     let mut reader = wish.open(wish.leaders(&visit.viewer).await?).await;
-    reader.read(time, deadline, SCAN_BYTES).await?;
+    // The first render doesn't wait for the total, which the feed brings.
+    let slice = if unfinished == Phase::Reading { LOOK_TIME } else { time };
+    while reader.read(slice, deadline, SCAN_BYTES).await? && Instant::now() < deadline && !reader.has_full_page() {}
     Ok(match unfinished {
         _ if reader.is_finished() => (reader.finish(), Phase::Finished),
         Phase::Reading => (reader.listing(), unfinished),

@@ -12,6 +12,7 @@ use crate::changes::effect::refused;
 use crate::changes::form::Form;
 use crate::command_line::CommandLine;
 use crate::problem::Problem;
+use crate::sampler::now_ms;
 use crate::ui::form::Field;
 use crate::ui::format;
 use crate::visit::Visit;
@@ -41,9 +42,10 @@ fn hold(error: anyhow::Error) -> Hold {
 fn fields(form: &Form<'_>, changes: &[SavedChange]) -> Markup {
     let texts = Vec::from_iter(changes.iter().zip(1..).map(|(change, number)| {
         let partitions = format::plural(change.partitions, "partition");
+        let age = format::duration(now_ms() - change.time_ms);
         (
             change.time_ms.to_string(),
-            format!("{number}. {} in {partitions}", change.cause),
+            format!("{number}. {} in {partitions}, {age} ago", change.cause),
         )
     }));
     let choices = Vec::from_iter(texts.iter().map(|(time, label)| (time.as_str(), label.as_str())));

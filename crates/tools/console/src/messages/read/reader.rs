@@ -181,6 +181,11 @@ impl Reader {
         self.scan.is_finished()
     }
 
+    /// Whether further reading only counts.
+    pub(crate) fn has_full_page(&self) -> bool {
+        self.scan.listing().page_end.is_some()
+    }
+
     /// The list so far. Later calls only add rows at its end.
     pub(crate) fn listing(&self) -> Listing {
         self.scan.listing()
