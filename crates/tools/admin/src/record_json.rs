@@ -1,7 +1,5 @@
 //! A record as the JSON object that `klamm produce --input json` reads.
 
-use std::fmt::Write as _;
-
 use serde_json::{Map, Value, json};
 
 /// The fields of a record, without its headers. `None` is null.
@@ -45,9 +43,12 @@ impl RecordJson<'_> {
 
 /// Two hexadecimal digits for each byte.
 pub fn hex(bytes: &[u8]) -> String {
+    const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut digits = String::with_capacity(2 * bytes.len());
     for byte in bytes {
-        write!(digits, "{byte:02x}").ok();
+        // A formatter would take several times as long, which shows in a topic of binary records.
+        digits.push(char::from(DIGITS[usize::from(byte >> 4)]));
+        digits.push(char::from(DIGITS[usize::from(byte & 0xf)]));
     }
     digits
 }

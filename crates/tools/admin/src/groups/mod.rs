@@ -40,7 +40,7 @@ pub use listing::{CONSUMER, ListedGroup, SHARE, STREAMS, groups_of_broker, liste
 pub use members::{GroupMember, classic_assignment, members_of};
 pub use offsets::{
     CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, committed_offsets, current_leaders, leaders_of,
-    offsets_at, stable_offsets,
+    offsets_at, stable_offsets, topics_of,
 };
 pub use operations::authorized_operations;
 pub use positions::{GroupPositions, Position, positions_at};

@@ -88,7 +88,7 @@ pub async fn leaders_of(brokers: &mut Brokers, topics: Option<&[&str]>) -> Resul
 }
 
 /// The topics of these partitions, which must be sorted.
-pub(super) fn topics_of<'a>(places: impl Iterator<Item = &'a TopicPartition>) -> Vec<&'a str> {
+pub fn topics_of<'a>(places: impl Iterator<Item = &'a TopicPartition>) -> Vec<&'a str> {
     let mut topics = Vec::from_iter(places.map(|place| place.0.as_str()));
     topics.dedup();
     topics

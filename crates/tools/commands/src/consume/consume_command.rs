@@ -16,7 +16,7 @@ use clap::Args;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
-use terminal::clients::{NO_GROUP, Quiet, RawHeaders, is_group_refused};
+use terminal::clients::{FULL_QUEUE_PAUSE_MS, NO_GROUP, Quiet, RawHeaders, is_group_refused};
 use terminal::connection_options::ConnectionArgs;
 use terminal::output::{Output, note};
 use terminal::pair::parse_pair;
@@ -308,6 +308,7 @@ impl ConsumeArgs {
             .set("isolation.level", &self.isolation_level)
             .set("allow.auto.create.topics", "false")
             .set("socket.timeout.ms", self.connection.timeout_ms().max(1_000).to_string())
+            .set("fetch.queue.backoff.ms", FULL_QUEUE_PAUSE_MS)
             .set("fetch.wait.max.ms", "100");
         for (key, value) in &self.properties {
             config.set(key, value);

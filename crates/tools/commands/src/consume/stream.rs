@@ -82,6 +82,7 @@ impl<'a> Stream<'a> {
         let leaderless = self.leaderless.iter().filter(|(name, _)| name == topic);
         let leaderless = leaderless.map(|(_, index)| *index).collect();
         let mut ended: BTreeSet<i32> = BTreeSet::new();
+        let mut assigned = 0;
         let mut output_check = tokio::time::interval(OUTPUT_CHECK);
         let mut stuck = std::pin::pin!(wait_for_unreadable(args, consumer, topic, leaderless));
         loop {
@@ -135,7 +136,10 @@ impl<'a> Stream<'a> {
                 }
                 Err(KafkaError::PartitionEOF(partition)) => {
                     ended.insert(partition);
-                    let assigned = consumer.assignment().map_or(0, |assignment| assignment.count());
+                    // librdkafka copies the whole assignment for each question. Only a group's can change.
+                    if args.group.is_some() || ended.len() >= assigned {
+                        assigned = consumer.assignment().map_or(0, |assignment| assignment.count());
+                    }
                     if args.exit_at_end && ended.len() >= assigned {
                         return gathered.flush(consumer);
                     }

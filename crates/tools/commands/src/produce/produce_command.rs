@@ -18,7 +18,7 @@ use rdkafka::config::ClientConfig;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Header;
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
-use terminal::clients::{CODECS, Deliveries, InputLines, enqueue};
+use terminal::clients::{CODECS, Deliveries, InputLines, enqueue, flush};
 use terminal::connection_options::ConnectionArgs;
 use terminal::output::note;
 use terminal::pair::parse_pair;
@@ -105,7 +105,7 @@ impl ProduceArgs {
         producer.context().hide_errors();
         // Each record is acknowledged or fails within its timeout. The extra time lets the delivery callbacks finish.
         let patience = self.connection.timeout().saturating_mul(2) + Duration::from_secs(1);
-        let flushed = producer.flush(patience);
+        let flushed = flush(&producer, patience);
         let deliveries = producer.context();
         let (delivered, failed) = (deliveries.delivered(), deliveries.failed());
         // After a fatal error, such as a refused producer id, the records' errors are only its effects.

@@ -14,7 +14,7 @@ use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
-use terminal::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
+use terminal::clients::{FULL_QUEUE_PAUSE_MS, NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use terminal::output::note;
 use terminal::relay::CreateClient as _;
 use terminal::stop_signal::StopSignal;
@@ -177,6 +177,7 @@ fn config(options: &Options, properties: &[(String, String)], group: Option<&str
         .set("isolation.level", "read_uncommitted")
         .set("allow.auto.create.topics", "true")
         .set("fetch.wait.max.ms", "100")
+        .set("fetch.queue.backoff.ms", FULL_QUEUE_PAUSE_MS)
         .set("auto.offset.reset", if from_beginning { "earliest" } else { "latest" });
     client_properties::apply(&mut config, properties)?;
     config
@@ -210,7 +211,8 @@ async fn assign(
         .with_context(|| format!("finding the leaders of {topic} failed"))?;
     let mut assignment = TopicPartitionList::with_capacity(partitions.len());
     for partition in partitions {
-        assignment.add_partition_offset(topic, partition, start)?;
+        // `add_partition_offset` would search the whole list for each partition.
+        assignment.add_partition(topic, partition).set_offset(start)?;
     }
     consumer.assign(&assignment).context("assigning partitions failed")?;
     Ok(true)

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, bail};
 use rdkafka::config::ClientConfig;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
-use terminal::clients::{Deliveries, InputLines, enqueue};
+use terminal::clients::{Deliveries, InputLines, enqueue, flush};
 use terminal::relay::CreateClient as _;
 use tokio::runtime::Runtime;
 
@@ -136,7 +136,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     let producer: ThreadedProducer<Deliveries> = connection.create(&config, Deliveries::new(false))?;
     let sent = send_all(options, &reader, &producer);
     // Flush before checking `sent`, so that the records before an invalid input line are still written.
-    let flushed = producer.flush(DELIVERY_TIMEOUT);
+    let flushed = flush(&producer, DELIVERY_TIMEOUT);
     sent?;
     flushed.context("records are still unacknowledged; they may have been written")?;
     match producer.context().failed() {
@@ -193,9 +193,7 @@ fn send_all(options: &Options, reader: &LineReader, producer: &ThreadedProducer<
             send(topic, &reader.read(line, number)?, producer)?;
         }
         if sync {
-            producer
-                .flush(DELIVERY_TIMEOUT)
-                .context("a record is still unacknowledged")?;
+            flush(producer, DELIVERY_TIMEOUT).context("a record is still unacknowledged")?;
             if producer.context().failed() > 0 {
                 bail!("a record was not written to {topic}");
             }

@@ -78,7 +78,7 @@ async fn execute(options: &Options, connection: &Connection) -> Result<()> {
         } else if options.has("state") {
             state_tables::describe_states(&groups, options.has("verbose"), &mut brokers).await
         } else {
-            offsets_table::describe_offsets(&groups, options.has("verbose"), &mut brokers, connection).await
+            offsets_table::describe_offsets(&groups, options.has("verbose"), &mut brokers).await
         }
     } else if options.has("delete") {
         let groups = KIND.selected(options, &mut brokers).await?;

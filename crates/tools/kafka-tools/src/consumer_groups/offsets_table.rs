@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 
 use admin::brokers::Brokers;
-use admin::connection::Connection;
-use admin::groups::{CommittedOffset, LATEST, TopicPartition, committed_offsets, offsets_at};
-use admin::partitions::leaders;
+use admin::groups::{CommittedOffset, LATEST, TopicPartition, committed_offsets, leaders_of, offsets_at, topics_of};
 use admin::words::or_dash;
 use anyhow::Result;
 use terminal::output::write_line;
@@ -25,16 +23,11 @@ struct Row {
     client: String,
 }
 
-pub(super) async fn describe_offsets(
-    groups: &[String],
-    verbose: bool,
-    brokers: &mut Brokers,
-    connection: &Connection,
-) -> Result<()> {
+pub(super) async fn describe_offsets(groups: &[String], verbose: bool, brokers: &mut Brokers) -> Result<()> {
     let mut tables = Vec::new();
     for group in groups {
         let group = described(brokers, group).await?;
-        let rows = rows(&group, brokers, connection).await?;
+        let rows = rows(&group, brokers).await?;
         tables.push((group, rows));
     }
     for (group, rows) in tables {
@@ -47,7 +40,7 @@ pub(super) async fn describe_offsets(
 
 /// Builds the rows of the offsets table. Assigned partitions come first, starting with the member that has the most
 /// partitions. Unassigned partitions with a committed offset follow.
-async fn rows(group: &DescribedGroup, brokers: &mut Brokers, connection: &Connection) -> Result<Vec<Row>> {
+async fn rows(group: &DescribedGroup, brokers: &mut Brokers) -> Result<Vec<Row>> {
     let committed = committed_offsets(brokers, &group.group).await?;
     let mut owned: Vec<(BTreeSet<TopicPartition>, [String; 3])> = Vec::new();
     let mut members: Vec<_> = group
@@ -65,10 +58,9 @@ async fn rows(group: &DescribedGroup, brokers: &mut Brokers, connection: &Connec
     let is_owned = |place: &TopicPartition| owned.iter().any(|(places, _)| places.contains(place));
     let unowned = committed.keys().filter(|place| !is_owned(place)).cloned().collect();
     owned.push((unowned, [MISSING; 3].map(str::to_owned)));
-    let (mut fresh, metadata) = Brokers::of(connection).await?;
-    let leaders = leaders(&metadata);
-    let all = owned.iter().flat_map(|(places, _)| places);
-    let ends = offsets_at(&mut fresh, &leaders, all, LATEST).await?;
+    let all: BTreeSet<&TopicPartition> = owned.iter().flat_map(|(places, _)| places).collect();
+    let leaders = leaders_of(brokers, Some(&topics_of(all.iter().copied()))).await?;
+    let ends = offsets_at(brokers, &leaders, all, LATEST).await?;
     let mut rows = Vec::new();
     for (places, [consumer, host, client]) in owned {
         rows.extend(places.into_iter().map(|place| Row {

@@ -1,7 +1,7 @@
 //! `kafka-consumer-groups --reset-offsets`.
 
 use admin::brokers::Brokers;
-use admin::groups::commit_offsets;
+use admin::groups::{commit_offsets, topics_of};
 use anyhow::Result;
 
 use super::described::described;
@@ -19,7 +19,7 @@ pub(super) async fn reset_offsets(options: &Options, brokers: &mut Brokers) -> R
         let mut offsets = Offsets::new();
         if is_inactive(&group, state)? {
             let committed = committed(brokers, &group).await?;
-            let mut reset = Reset::new(options, brokers).await?;
+            let mut reset = Reset::of_topics(options, brokers, topics(options, &committed).as_deref()).await?;
             let places = reset.places("topic", options.has("all-topics").then_some(&committed))?;
             offsets = reset.offsets(&group, &places, &committed).await?;
             is_complete &= !is_missed(options, &group, &offsets);
@@ -33,4 +33,15 @@ pub(super) async fn reset_offsets(options: &Options, brokers: &mut Brokers) -> R
     }
     write_line(&export(options, &plan).unwrap_or_else(|| table(&plan, GroupType::Consumer)))?;
     ensure_complete(is_complete)
+}
+
+/// The topics that a group's reset can touch. Listing all topics for each of many groups would take most of the time.
+/// `None` for a file, which may name any topic.
+fn topics<'a>(options: &'a Options, committed: &'a Offsets) -> Option<Vec<&'a str>> {
+    let named = options.values("topic").filter_map(|text| text.split(':').next());
+    let mut topics = Vec::from_iter(named);
+    if options.has("all-topics") {
+        topics = topics_of(committed.keys());
+    }
+    (!options.has("from-file")).then_some(topics)
 }

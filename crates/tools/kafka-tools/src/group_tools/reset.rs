@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use admin::brokers::Brokers;
 use admin::error_advice::{accepted, refusal};
-use admin::groups::{LogOffsets, NoNewOffset, ResetTarget, TopicPartition, committed_offsets, current_leaders};
+use admin::groups::{LogOffsets, NoNewOffset, ResetTarget, TopicPartition, committed_offsets, leaders_of};
 use admin::printable::printable;
 use anyhow::{Error, Result, anyhow, bail};
 use terminal::output::note;
@@ -63,7 +63,16 @@ pub(crate) async fn committed(brokers: &mut Brokers, group: &str) -> Result<Offs
 impl<'a> Reset<'a> {
     /// Looks up the leaders. Call it after the group's coordinator has answered.
     pub(crate) async fn new(options: &'a Options, brokers: &'a mut Brokers) -> Result<Self> {
-        let leaders = current_leaders(brokers).await?;
+        Self::of_topics(options, brokers, None).await
+    }
+
+    /// The same for a reset that stays within these topics. `None` means all topics.
+    pub(crate) async fn of_topics(
+        options: &'a Options,
+        brokers: &'a mut Brokers,
+        topics: Option<&[&str]>,
+    ) -> Result<Self> {
+        let leaders = leaders_of(brokers, topics).await?;
         Ok(Self {
             options,
             brokers,

@@ -11,6 +11,10 @@ use super::unreachable_note::UnreachableNote;
 /// the group or commits offsets.
 pub const NO_GROUP: &str = "klamm-consume-without-group";
 
+/// The value for `fetch.queue.backoff.ms`. By default, librdkafka stops fetching for a second whenever 100,000 records
+/// wait in its queue. A consumer prints them in a fraction of that time, and would be idle for the rest.
+pub const FULL_QUEUE_PAUSE_MS: &str = "10";
+
 /// Whether ACLs deny access to the consumer's group. A consumer with [`NO_GROUP`] can get this error too, because
 /// librdkafka looks up the placeholder group's coordinator. Such a consumer can still fetch records despite the error.
 pub fn is_group_refused(error: &KafkaError) -> bool {

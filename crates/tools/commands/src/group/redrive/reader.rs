@@ -12,7 +12,7 @@ use rdkafka::consumer::{Consumer as _, ConsumerGroupMetadata, StreamConsumer};
 use rdkafka::error::KafkaError;
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::Offset;
-use terminal::clients::{Quiet, is_passing};
+use terminal::clients::{FULL_QUEUE_PAUSE_MS, Quiet, is_passing};
 use terminal::relay::CreateClient as _;
 use tokio::time::{Instant, timeout_at};
 
@@ -48,7 +48,7 @@ impl Reader {
             .set("auto.offset.reset", "earliest")
             .set("isolation.level", isolation)
             .set("fetch.wait.max.ms", "10")
-            .set("fetch.queue.backoff.ms", "10")
+            .set("fetch.queue.backoff.ms", FULL_QUEUE_PAUSE_MS)
             .set("queued.max.messages.kbytes", "4096");
         Ok(Self {
             consumer: connection.create(&config, Quiet::default())?,

@@ -11,7 +11,7 @@ use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
 use rdkafka::topic_partition_list::Offset;
-use terminal::clients::{Deliveries, enqueue};
+use terminal::clients::{Deliveries, enqueue, flush};
 use terminal::relay::CreateClient as _;
 
 use super::letter::Content;
@@ -89,6 +89,8 @@ impl Sender {
         let offsets = list_of([(letters.clone(), Offset::Offset(next))])?;
         self.producer
             .send_offsets_to_transaction(&offsets, &self.group, TRANSACTION_TIMEOUT)?;
+        // The commit would flush too, but in steps of 100 ms.
+        flush(&self.producer, TRANSACTION_TIMEOUT)?;
         Ok(self.producer.commit_transaction(TRANSACTION_TIMEOUT)?)
     }
 }
