@@ -16,12 +16,14 @@ use super::results_file::ResultsFile;
 use super::rows::measurements;
 use super::session::{Group, Session};
 use super::tables::is_on_page;
-use super::{growth, latency, lifecycle, limits, ordered_queues, queues, secured, throughput, transactions};
+use super::{
+    fetch_session, growth, latency, lifecycle, limits, ordered_queues, queues, secured, throughput, transactions,
+};
 use crate::Rival;
 use crate::klamm_binary::{Profile, klamm_binary};
 
 /// The groups in the order in which they run.
-const GROUPS: [Group; 8] = [
+const GROUPS: [Group; 9] = [
     Group {
         names: &["start-*", "idle"],
         run: lifecycle::starts,
@@ -31,7 +33,7 @@ const GROUPS: [Group; 8] = [
             "produce-*",
             "prepared*",
             "consume",
-            "discard",
+            "discard*",
             "disk",
             "one-at-a-time",
             "end-to-end",
@@ -43,6 +45,10 @@ const GROUPS: [Group; 8] = [
             "commits-*",
         ],
         run: loads,
+    },
+    Group {
+        names: &["fetch-session"],
+        run: fetch_session::measure,
     },
     Group {
         names: &["machine", "cores-*"],

@@ -3,8 +3,8 @@
 //! - `campaign`: the options, and the order of the measurements. `session`: repeats a measurement for one system.
 //! - `loaded`: runs a load on warm nodes, and measures its cost.
 //! - The measurements: `lifecycle` (starts, idle nodes, restarts, many partitions), `throughput`, `latency`,
-//!   `transactions`, `queues`, `ordered_queues`, `secured` (TLS and ACLs), `java_producer` (Kafka's own benchmark), and
-//!   `limits` (the machine alone, and one core against two).
+//!   `transactions`, `queues`, `ordered_queues`, `secured` (TLS and ACLs), `java_producer` (Kafka's own benchmark),
+//!   `fetch_session` (many idle partitions), and `limits` (the machine alone, and one core against two).
 //! - `growth`: `--growth`, which starts the driver in `tests/scale` instead.
 //! - `rows`: all figures. `results`: their values and spread. `results_file`: keeps them between calls.
 //! - `nodes`: starts and stops the node processes. `probe`: checks whether a node is ready.
@@ -16,6 +16,7 @@
 //! therefore also contain the brokers' CPU time, and the cores that other processes used.
 
 mod campaign;
+mod fetch_session;
 mod growth;
 mod java_producer;
 mod latency;

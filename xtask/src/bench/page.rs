@@ -49,6 +49,7 @@ fn conditions(results: &Results) -> String {
     let counts: BTreeSet<usize> = measurements
         .iter()
         .map(|(system, name)| results.runs(*system, name).len())
+        .filter(|runs| *runs > 0)
         .collect();
     let counts: Vec<String> = counts.iter().map(usize::to_string).collect();
     let mut rows = format!("| runs of each figure | {} |\n", counts.join(" or "));
@@ -167,6 +168,19 @@ mod tests {
             assert!(text.contains(&format!("({FOLDER}/{name})")), "{name}");
             assert!(picture.matches("class=\"spread\"").count() >= 10, "{name}");
         }
+    }
+
+    #[test]
+    fn an_optional_row_is_left_out_without_its_results() {
+        let mut results = three_runs_of_everything();
+        let row = "| the same by ten readers of one backlog |";
+        assert!(page(written(), &[], &results).unwrap().contains(row));
+        results.forget(System::Kafka, &["discard-10", "fetch-session"]);
+        let text = page(written(), &[], &results).unwrap();
+        assert!(
+            !text.contains(row) && text.contains("| runs of each figure | 3 |"),
+            "{text}"
+        );
     }
 
     #[test]

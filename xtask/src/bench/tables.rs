@@ -14,14 +14,15 @@ pub(super) const THROUGHPUT: [(&str, &str); 6] = [
     ("consume", "consume"),
     ("consume, TLS", "tls-consume"),
 ];
-const BATCHES: [(&str, &str); 3] = [
+const BATCHES: [(&str, &str); 4] = [
     ("produce prepared batches", "prepared"),
     ("produce prepared batches, zstd", "prepared-zstd"),
     ("fetch and discard", "discard"),
+    ("the same by ten readers of one backlog", "discard-10"),
 ];
 /// The label of each row, its measurement and its key.
 #[rustfmt::skip]
-const FIGURES: [(&str, &str, &str); 19] = [
+const FIGURES: [(&str, &str, &str); 20] = [
     ("produce at 2,000 records/s: p99, ms", "latency", "p99"),
     ("1,000 records/s over 500 partitions: broker CPU, % of a core", "latency-keys-500", "cpu"),
     ("5,000 records/s with `flush.messages=1` over 12 partitions: p50, ms", "latency-keys-synced-12", "p50"),
@@ -31,6 +32,7 @@ const FIGURES: [(&str, &str, &str); 19] = [
     ("one record at a time, from end to end: p99, ms", "end-to-end", "p99"),
     ("1,000 connections that offer 10,000 batches/s: batches/s", "connections", "rate"),
     ("1,000 connections: broker CPU, µs per batch", "connections", "cpu"),
+    ("fetch sessions of 1,000 partitions, ten of them active: broker CPU, µs per fetch", "fetch-session", "cpu"),
     ("50 producers of 10,000 records a transaction: transactions/s", "txn-50x10000", "rate"),
     ("50 transactional producers: p99 of a commit, ms", "txn-50x10000", "p99"),
     ("consume from the disk, MB/s", "catch-up", "mb"),
@@ -52,6 +54,8 @@ const CORES: [(&str, &str, &str); 2] = [
     ("batches of 256 KiB, zstd", "cores-1-zstd", "cores-2-zstd"),
     ("one record of 1 KiB a request", "cores-1-small", "cores-2-small"),
 ];
+/// The rows of these measurements are left out if the results lack them, so that older results still write the page.
+const OPTIONAL: [&str; 2] = ["discard-10", "fetch-session"];
 const SPEED_HEADINGS: &str = "1 KiB records | MB/s: Kafka | Klamm | ratio | broker CPU, s/GB: Kafka | Klamm | ratio";
 
 /// A system, a measurement and a key.
@@ -118,7 +122,7 @@ pub(super) fn is_on_page(measurement: &str) -> bool {
 }
 
 impl Table {
-    /// The table in Markdown. Fails if a figure wasn't measured.
+    /// The table in Markdown. Fails if a figure wasn't measured, unless it is optional.
     pub(super) fn markdown(&self, results: &Results) -> anyhow::Result<String> {
         let spread = |(system, name, key): Figure| {
             let spread = results.spread(system, name, key);
@@ -130,6 +134,10 @@ impl Table {
             " --- |".repeat(self.headings.split('|').count())
         );
         for (label, pairs) in &self.rows {
+            let is_left_out = |figure: &Figure| OPTIONAL.contains(&figure.1) && spread(*figure).is_err();
+            if pairs.iter().flatten().any(is_left_out) {
+                continue;
+            }
             let mut cells = vec![(*label).to_owned()];
             for [first, second] in pairs {
                 let (first, second) = (spread(*first)?, spread(*second)?);

@@ -28,7 +28,7 @@ pub(super) struct Reading {
     /// The options of the producer that fills the topic.
     fill: &'static str,
     options: &'static str,
-    /// How often a run reads the topic. Once is too short for CPU times, which have steps of 10 ms.
+    /// How often a run reads the topic. One pass of one reader is too short for CPU times, which have steps of 10 ms.
     times: usize,
 }
 
@@ -42,11 +42,17 @@ const DISCARD: Reading = Reading {
     options: "--discard",
     times: 4,
 };
+const DISCARD_BY_TEN: Reading = Reading {
+    fill: "--prepared",
+    options: "--discard --consumers 10",
+    times: 1,
+};
 
 pub(super) fn measure(loaded: &Loaded<'_>) {
     let session = loaded.session;
     session.attempt("disk", |name| session.repeat(name, || loaded.disk()));
     session.attempt("discard", |name| loaded.consume(name, &DISCARD));
+    session.attempt("discard-10", |name| loaded.consume(name, &DISCARD_BY_TEN));
     session.attempt("consume", |name| loaded.consume(name, &CONSUME));
     for (name, count, options) in PRODUCE {
         session.attempt(name, |name| {

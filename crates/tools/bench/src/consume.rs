@@ -45,6 +45,9 @@ pub struct ConsumeArgs {
     /// aborted ones, and with their compressed size
     #[arg(long)]
     discard: bool,
+    /// Number of consumers for --discard; each reads all records, and the result and --count are their sum
+    #[arg(short, long, requires = "discard", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100))]
+    consumers: u32,
     #[command(flatten)]
     target: Target,
 }
@@ -55,6 +58,7 @@ struct Consumed {
     #[serde(flatten)]
     subject: Subject,
     discard: bool,
+    consumers: u32,
     interrupted: bool,
     /// The total size of the consumed keys and values in bytes, or with `--discard` of the batches.
     bytes: u64,
@@ -72,7 +76,7 @@ impl ConsumeArgs {
         let consumer = reader(&session)?;
         let (bytes, throughput) = if self.discard {
             let limits = limits(&consumer, &session)?;
-            fetch_and_discard(&mut session, limits, self.count)?
+            fetch_and_discard(&mut session, limits, self.consumers, self.count)?
         } else {
             self.read(&mut session, &consumer)?
         };
@@ -80,6 +84,7 @@ impl ConsumeArgs {
         let result = Consumed {
             subject: session.topic.subject("consume"),
             discard: self.discard,
+            consumers: self.consumers,
             interrupted: session.stop.requested(),
             bytes,
             throughput,

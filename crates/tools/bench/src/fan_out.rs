@@ -1,7 +1,7 @@
 //! `klamm bench fan-out`: writes at a fixed rate, with many consumers at the end of the topic.
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread::{Scope, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 
 use admin::words::thousands;
@@ -14,6 +14,7 @@ use terminal::clients::Quiet;
 use terminal::file_limit::raise_file_limit;
 use terminal::size::parse_record_size;
 
+use super::batches::lanes;
 use super::enough::EndConditions;
 use super::latencies::{Latencies, Percentiles, latency_table};
 use super::latency::wait_until;
@@ -21,6 +22,7 @@ use super::payloads::Payloads;
 use super::produce::{PARTITIONS, SIZE};
 use super::reader::{Begin, POLL, assign, reader};
 use super::sender::Sender;
+use super::session_reader::SessionReader;
 use super::target::{Session, Subject, Target};
 
 /// The size of the timestamp at the start of each record.
@@ -40,6 +42,12 @@ pub struct FanOutArgs {
     /// Size of a record in bytes
     #[arg(short, long, default_value_t = SIZE, value_parser = parse_record_size::<8, 1_000_000>)]
     size: u32,
+    /// Write only to the first COUNT partitions; the consumers still read all [default: all]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..))]
+    active: Option<i32>,
+    /// Consume without librdkafka, in incremental fetch sessions as the Java consumer does, and count the fetches
+    #[arg(long)]
+    fetch_sessions: bool,
     #[command(flatten)]
     enough: EndConditions,
     #[command(flatten)]
@@ -58,6 +66,8 @@ struct Measured {
     written: u64,
     /// The number of records that all consumers together have read.
     read: u64,
+    /// The number of incremental fetches of all consumers, with `--fetch-sessions`.
+    fetches: Option<u64>,
     seconds: f64,
     read_per_second: f64,
     /// The time from sending a record until a consumer receives it.
@@ -72,19 +82,26 @@ struct Shared {
     ended: AtomicBool,
 }
 
+/// The client of one reading thread.
+enum Reader {
+    Librdkafka(BaseConsumer<Quiet>),
+    /// A consumer has one of these for each leader.
+    Session(Box<SessionReader>),
+}
+
 impl FanOutArgs {
     pub(super) fn run(self) -> Result<()> {
         raise_file_limit();
         let mut session = self.target.open_in_sync(PARTITIONS)?;
         let sender = Sender::new(&session, &[("linger.ms", "0")])?;
         let mut payloads = Payloads::new(self.size as usize);
-        sender.write_to_each(session.partitions()?, payloads.next(), &session.stop, |_| {})?;
-        let consumers = (0..self.consumers).map(|_| {
-            let consumer = reader(&session)?;
-            assign(&consumer, &session, Begin::Ends)?;
-            Ok(consumer)
-        });
-        let consumers: Vec<BaseConsumer<Quiet>> = consumers.collect::<Result<_>>()?;
+        // The first records open the connections. In a new topic, they also prove that each leader has its log.
+        let opened = match session.topic.created {
+            Some(_) => session.partitions()?,
+            None => self.active_partitions(&session)?,
+        };
+        sender.write_to_each(opened, payloads.next(), &session.stop, |_| {})?;
+        let mut readers = self.readers(&session)?;
         let shared = Shared {
             origin: Instant::now(),
             read: AtomicU64::new(0),
@@ -92,24 +109,30 @@ impl FanOutArgs {
         };
         let began = Instant::now();
         let (written, latencies) = std::thread::scope(|scope| {
-            let readers: Vec<_> = consumers
-                .iter()
-                .map(|consumer| spawn_reader(scope, consumer, &shared))
+            let threads: Vec<_> = readers
+                .iter_mut()
+                .map(|reader| scope.spawn(|| reader.read(&shared)))
                 .collect();
             let written = self.write(&mut session, &sender, &mut payloads, &shared);
             shared.ended.store(true, Ordering::Release);
             let mut latencies = Latencies::default();
-            for reader in readers {
+            for thread in threads {
                 latencies.merge(
-                    &reader
+                    &thread
                         .join()
-                        .map_err(|_| anyhow!("the thread of a consumer panicked"))?,
+                        .map_err(|_| anyhow!("the thread of a consumer panicked"))??,
                 );
             }
             written.map(|written| (written, latencies))
         })?;
         let seconds = began.elapsed().as_secs_f64();
         session.progress.clear();
+        let mut fetches = None;
+        for reader in readers {
+            if let Reader::Session(reader) = reader {
+                *fetches.get_or_insert(0) += reader.close()?;
+            }
+        }
         let read = latencies.count();
         let result = Measured {
             subject: session.topic.subject("fanOut"),
@@ -119,6 +142,7 @@ impl FanOutArgs {
             interrupted: session.stop.requested(),
             written,
             read,
+            fetches,
             seconds,
             read_per_second: read as f64 / seconds,
             latency_ms: latencies.percentiles(),
@@ -129,11 +153,30 @@ impl FanOutArgs {
         sender.delivered(began).check(&session.topic.name)
     }
 
+    fn active_partitions(&self, session: &Session) -> Result<Range<i32>> {
+        Ok(0..session.partitions()?.end.min(self.active.unwrap_or(i32::MAX)))
+    }
+
+    /// Starts the consumers at the end of the topic.
+    fn readers(&self, session: &Session) -> Result<Vec<Reader>> {
+        if self.fetch_sessions {
+            let lanes = lanes(&session.topic.leaders()?, 1);
+            let open = |lane| Ok(Reader::Session(Box::new(SessionReader::open(session, lane)?)));
+            return (0..self.consumers).flat_map(|_| &lanes).map(open).collect();
+        }
+        let consumers = (0..self.consumers).map(|_| {
+            let consumer = reader(session)?;
+            assign(&consumer, session, Begin::Ends)?;
+            Ok(Reader::Librdkafka(consumer))
+        });
+        consumers.collect()
+    }
+
     /// Writes records, then waits until all consumers have read them.
     fn write(&self, session: &mut Session, sender: &Sender, payloads: &mut Payloads, shared: &Shared) -> Result<u64> {
         let interval = Duration::from_secs(1).div_f64(self.rate as f64);
         let stop = session.stop.clone();
-        let mut turns = session.partitions()?.cycle();
+        let mut turns = self.active_partitions(session)?.cycle();
         let mut record = Vec::new();
         let mut written = 0_u64;
         let began = sender.start_clock();
@@ -177,28 +220,30 @@ impl FanOutArgs {
     }
 }
 
-fn spawn_reader<'scope>(
-    scope: &'scope Scope<'scope, '_>,
-    consumer: &'scope BaseConsumer<Quiet>,
-    shared: &'scope Shared,
-) -> ScopedJoinHandle<'scope, Latencies> {
-    scope.spawn(move || {
+impl Reader {
+    /// Reads until the benchmark ends. Returns the latency of each record.
+    fn read(&mut self, shared: &Shared) -> Result<Latencies> {
         let mut latencies = Latencies::default();
+        let mut on_value = |value: &[u8]| {
+            if let Some(time) = value.first_chunk::<TIME_BYTES>() {
+                let now = nanos(shared.origin.elapsed());
+                latencies.add(Duration::from_nanos(now.saturating_sub(u64::from_be_bytes(*time))));
+                shared.read.fetch_add(1, Ordering::Release);
+            }
+        };
         while !shared.ended.load(Ordering::Acquire) {
-            // Poll again after a timeout, at the end of a partition, or after an error, from which librdkafka recovers.
-            let Some(Ok(message)) = consumer.poll(POLL) else {
-                continue;
-            };
-            let time = message
-                .payload()
-                .and_then(|payload| payload.first_chunk::<TIME_BYTES>());
-            let Some(time) = time else { continue };
-            let now = nanos(shared.origin.elapsed());
-            latencies.add(Duration::from_nanos(now.saturating_sub(u64::from_be_bytes(*time))));
-            shared.read.fetch_add(1, Ordering::Release);
+            match self {
+                // Poll again after a timeout, at the end of a partition, or after an error, from which librdkafka recovers.
+                Self::Librdkafka(consumer) => {
+                    if let Some(Ok(message)) = consumer.poll(POLL) {
+                        on_value(message.payload().unwrap_or_default());
+                    }
+                }
+                Self::Session(reader) => reader.poll(&mut on_value)?,
+            }
         }
-        latencies
-    })
+        Ok(latencies)
+    }
 }
 
 fn nanos(time: Duration) -> u64 {

@@ -6,6 +6,7 @@
 //! * `target`: the shared options and the topic. Unless a topic is named, it is created for the run and deleted
 //!   afterwards.
 //! * `sender`: the producer and its delivery reports. `reader`: the consumer. `payloads`: the records.
+//! * `session_reader`: a consumer with a fetch session, which librdkafka doesn't have.
 //! * `coordinator`, `retry`: connections and retries of the benchmarks without librdkafka.
 //! * `latencies`: percentiles. `throughput`: records and bytes per second.
 //!
@@ -30,6 +31,7 @@ mod queue;
 mod reader;
 mod retry;
 mod sender;
+mod session_reader;
 mod target;
 mod throughput;
 mod topics;

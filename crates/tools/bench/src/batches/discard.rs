@@ -26,7 +26,7 @@ const NAMES_UNTIL: i16 = 12;
 /// A connection has one fetch in flight. With a second one, the leader has work while the client reads a response.
 const CONNECTIONS_PER_LEADER: usize = 2;
 /// The Java client's defaults of `max.partition.fetch.bytes` and `fetch.max.wait.ms`.
-const FETCH_BYTES: i32 = 1 << 20;
+pub(crate) const FETCH_BYTES: i32 = 1 << 20;
 const FETCH_WAIT_MS: i32 = 500;
 
 /// What the connections of a run share.
@@ -45,21 +45,24 @@ struct Tally {
     bytes: AtomicU64,
 }
 
-/// Fetches each partition between its `limits`, or until there are `count` records. Returns the size of the batches as
-/// they are stored, and the throughput.
+/// Each of the `consumers` fetches each partition between its `limits`, or until they have `count` records together.
+/// Returns the size of the batches as they are stored, and the throughput.
 pub(crate) fn fetch_and_discard(
     session: &mut Session,
     limits: Vec<(i64, i64)>,
+    consumers: u32,
     count: Option<u64>,
 ) -> Result<(u64, Throughput)> {
     let runtime = Runtime::new().context("can't start the async runtime")?;
     let (connector, mut connections) = (session.connection.connector(), Vec::new());
-    for lane in lanes(&session.topic.leaders()?, CONNECTIONS_PER_LEADER) {
+    let leaders = session.topic.leaders()?;
+    for lane in (0..consumers).flat_map(|_| lanes(&leaders, CONNECTIONS_PER_LEADER)) {
         let opening = Client::connect_with(&connector, &lane.leader, CLIENT_ID, GIVE_UP_AFTER);
         connections.push((runtime.block_on(opening)?, lane.partitions));
     }
     let wanted = count.unwrap_or(u64::MAX);
     let stored: u64 = limits.iter().map(|(begin, end)| end.abs_diff(*begin)).sum();
+    let expected = stored.saturating_mul(consumers.into()).min(wanted);
     let run = Arc::new(Run {
         topic: session.topic.name.clone(),
         limits,
@@ -75,7 +78,7 @@ pub(crate) fn fetch_and_discard(
         .map(|(client, partitions)| Arc::clone(&run).read(client, partitions));
     runtime.block_on(run_all(tasks, &mut session.progress, || {
         let records = run.tally.records();
-        (records as f64 / stored.min(wanted).max(1) as f64, records)
+        (records as f64 / expected.max(1) as f64, records)
     }))?;
     let bytes = run.tally.bytes.load(Ordering::Relaxed);
     Ok((bytes, Throughput::of(run.tally.records(), bytes, began.elapsed())))

@@ -9,19 +9,19 @@ use terminal::progress::Progress;
 use tokio::task::JoinSet;
 
 /// The time limit for a connection or a response.
-pub(super) const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
+pub(crate) const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
 /// The interval of progress updates.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The partitions that share a connection to their leader.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Lane {
-    pub(super) leader: String,
-    pub(super) partitions: Vec<i32>,
+pub(crate) struct Lane {
+    pub(crate) leader: String,
+    pub(crate) partitions: Vec<i32>,
 }
 
 /// At most `per_leader` lanes for each leader. `leaders` has an address for each partition.
-pub(super) fn lanes(leaders: &[String], per_leader: usize) -> Vec<Lane> {
+pub(crate) fn lanes(leaders: &[String], per_leader: usize) -> Vec<Lane> {
     let mut led: BTreeMap<&String, Vec<i32>> = BTreeMap::new();
     for (partition, leader) in (0..).zip(leaders) {
         led.entry(leader).or_default().push(partition);

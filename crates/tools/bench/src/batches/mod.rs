@@ -11,5 +11,6 @@ mod lanes;
 mod pipeline;
 mod prepared;
 
-pub(crate) use discard::fetch_and_discard;
+pub(crate) use discard::{FETCH_BYTES, fetch_and_discard};
+pub(crate) use lanes::{GIVE_UP_AFTER, Lane, lanes};
 pub(crate) use prepared::{PreparedBatch, send_prepared};

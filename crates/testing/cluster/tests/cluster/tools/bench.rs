@@ -127,6 +127,10 @@ fn prepared_and_discarded_batches_have_the_records_that_a_consumer_reads() {
     for reader in ["consume --topic mine", "consume --topic mine --discard"] {
         assert_eq!(run(reader)["records"], 5 * 3_004, "{reader}");
     }
+    assert_eq!(
+        run("consume --topic mine --discard --consumers 3")["records"],
+        3 * 5 * 3_004
+    );
     let too_large = "bench produce --prepared --partitions 1 --topic-config max.message.bytes=5000";
     let refused = cluster.klamm(&too_large.split(' ').collect::<Vec<_>>()).unwrap();
     let said = String::from_utf8_lossy(&refused.stderr);
@@ -135,6 +139,28 @@ fn prepared_and_discarded_batches_have_the_records_that_a_consumer_reads() {
         "{said}"
     );
     wait_for_no_topics(&cluster);
+}
+
+#[test]
+fn each_consumer_reads_the_active_partitions_with_and_without_fetch_sessions() {
+    let cluster = Cluster::start(3).unwrap();
+    cluster.create_topic(&TopicSpec::new("mine", 6, 3)).unwrap();
+    for option in ["", " --fetch-sessions"] {
+        let load = format!("fan-out --topic mine --consumers 2 --active 2 --count 20{option}");
+        let result = bench(&cluster, &load.split(' ').collect::<Vec<_>>());
+        assert_eq!(result["read"], 40, "{result}");
+        assert_eq!(result["fetches"].as_u64() > Some(0), !option.is_empty(), "{result}");
+        check_percentiles(&result["latencyMs"]);
+    }
+    let reader: BaseConsumer = cluster.client().create().unwrap();
+    let end = |partition| {
+        reader
+            .fetch_watermarks("mine", partition, Duration::from_secs(10))
+            .unwrap()
+            .1
+    };
+    // Each run writes an additional record to each active partition.
+    assert_eq!([0, 1, 2].map(end), [22, 22, 0]);
 }
 
 #[test]
