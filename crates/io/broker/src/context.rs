@@ -86,7 +86,9 @@ impl NodeContext {
 }
 
 /// The parts of a running broker that API handlers use. It dereferences to those that a controller has, too.
-#[derive(Debug)]
+///
+/// Clones share all parts. Each connection has its own clone, because each request changes the count of its `Arc`.
+#[derive(Debug, Clone)]
 pub struct BrokerContext {
     pub(crate) node: Arc<NodeContext>,
     /// The replicas on this broker.
@@ -120,9 +122,9 @@ pub struct BrokerContext {
     /// Takes faults that must end the process.
     pub(crate) faults: FaultSink,
     /// The clients' quotas.
-    pub quotas: ClientQuotas,
+    pub quotas: Arc<ClientQuotas>,
     /// What the clients have used lately.
-    pub usage: ClientUsage,
+    pub usage: Arc<ClientUsage>,
     /// The metrics that clients push (KIP-714).
     pub telemetry: Arc<ClientTelemetry>,
     /// The brokers that clients must leave.

@@ -1,12 +1,12 @@
 //! The broker's state that all partitions and APIs share: identity, metadata image, queues, limits.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use config::{MemoryShare, ServerConfig};
 use metadata::MetadataImage;
-use storage::{DeletionTask, TailBudget};
+use storage::{DeletionTask, SharedPieces, TailBudget};
 use tokio::sync::{Notify, mpsc};
 use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 
@@ -18,12 +18,13 @@ use crate::memory::MemoryBudgets;
 use crate::metadata::event_reports::EventReports;
 use crate::metadata::{MetadataConfirmation, Peers, SessionLease, Witnesses};
 use crate::metrics::ReplicaMetrics;
-use crate::partition::Activity;
+use crate::partition::{Activity, REACTOR_WRITES};
 use crate::refused_topics::RefusedTopics;
 use crate::repair_turns::RepairTurns;
 use crate::replication::{FollowerSigns, UnsharedStarts};
 use crate::sync_queue::SyncQueue;
 use crate::write_gate::WriteGate;
+use crate::write_slots::WriteSlots;
 
 /// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
 /// scans all partitions instead.
@@ -84,9 +85,10 @@ pub struct BrokerShared {
     pub confirmation: MetadataConfirmation,
     /// Budget for the recently appended batches that all logs keep in memory.
     pub tails: TailBudget,
-    /// The number of threads that are writing batches to a log right now. It is used to limit how many async runtime
-    /// threads block on the disk (WRITER-3).
-    pub writing: AtomicUsize,
+    /// The checked pieces of all logs that further consumers are about to read.
+    pub pieces: SharedPieces,
+    /// Limits how many async runtime threads block on the disk (WRITER-3).
+    pub(crate) write_slots: WriteSlots,
     /// Limits the warning about too many open files or too little memory.
     limit_warning: logging::Reminder<LIMIT_WARNING_SECONDS>,
     /// The replicas' metrics.
@@ -173,7 +175,8 @@ impl BrokerShared {
             witnesses: Witnesses::default(),
             confirmation: MetadataConfirmation::default(),
             tails: TailBudget::default(),
-            writing: AtomicUsize::new(0),
+            pieces: SharedPieces::default(),
+            write_slots: WriteSlots::new(*REACTOR_WRITES),
             limit_warning: logging::Reminder::default(),
             any_full: AtomicBool::new(false),
             metrics: Arc::default(),
@@ -186,7 +189,9 @@ impl BrokerShared {
         });
         shared.budgets.limit.make_room_for(config);
         let (tails, client_memory) = (shared.tails.clone(), Arc::clone(shared.client_memory()));
+        let pieces = shared.pieces.clone();
         shared.budgets.limit.follow(move |shares| {
+            pieces.resize(shares.bytes_for(MemoryShare::SharedPieces));
             tails.resize(shares.bytes_for(MemoryShare::Tails));
             client_memory.set_node_limit(shares.limit_bytes());
         });

@@ -25,6 +25,7 @@ mod replication;
 mod sync_queue;
 pub mod testing;
 mod write_gate;
+mod write_slots;
 
 pub use blocking::BlockingPool;
 pub use broker_shared::{BrokerShared, DiskQueues, Queues};
@@ -44,11 +45,11 @@ pub use metadata::{
     Asker, BrokerIdentity, BrokerSession, ControllerClient, ControllerError, ImageListener, MetadataPublisher, Peers,
     PublishError, SessionLease, SessionState, SharedAddressWatch, Witnesses, whenever_closed,
 };
-pub use metrics::{ReplicaMetrics, TopicTraffic, TrafficByTopic};
+pub use metrics::{PerThreadCounter, ReplicaMetrics, TopicTraffic, TrafficByTopic};
 pub use partition::{
-    AppendError, Appended, DeleteRecordsError, ListOffsetsTarget, ListedOffset, MirrorCut, MirroredLog, MirroredStatus,
-    Partition, PartitionSettings, PartitionStatus, PushError, PushOutcome, REACTOR_WRITES, ReadError, ReadRequest,
-    ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange,
+    AppendError, Appended, DeferredRecords, DeleteRecordsError, ListOffsetsTarget, ListedOffset, MirrorCut,
+    MirroredLog, MirroredStatus, Partition, PartitionSettings, PartitionStatus, PushError, PushOutcome, REACTOR_WRITES,
+    ReadError, ReadRequest, ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange, Watch,
 };
 pub use partition::{Prefetch, RemoteRead, TierStatus};
 pub use repair_turns::RepairTurn;

@@ -129,6 +129,24 @@ impl LogReader {
 
     /// As [`Partition::read`], with the downloaded records. It doesn't wait for the bucket: see [`awaits_download`].
     pub async fn read(&self, partition: &Partition, request: &ReadRequest) -> Result<ReadResult, LogReadError> {
+        self.read_with(partition, request, None).await
+    }
+
+    /// As [`Self::read`], for a caller that can send [`ReadResult::deferred`] records.
+    pub fn read_or_defer<'a>(
+        &'a self,
+        partition: &'a Arc<Partition>,
+        request: &'a ReadRequest,
+    ) -> impl Future<Output = Result<ReadResult, LogReadError>> + 'a {
+        self.read_with(partition, request, Some(partition))
+    }
+
+    async fn read_with(
+        &self,
+        partition: &Partition,
+        request: &ReadRequest,
+        deferring: Option<&Arc<Partition>>,
+    ) -> Result<ReadResult, LogReadError> {
         let (pool, mut request) = (self.replicas.client_reads_of(partition.directory()), *request);
         loop {
             let is_remote = |offset| {
@@ -136,7 +154,7 @@ impl LogReader {
                     .remote_records()
                     .is_some_and(|it| it.offsets.contains(&offset))
             };
-            let mut read = match partition.read(&request, pool).await {
+            let mut read = match partition.read_or_defer(&request, pool, deferring).await {
                 // Local retention has deleted the segment during the read.
                 Err(ReadError::Log(_)) if is_remote(request.from) => continue,
                 read => read?,

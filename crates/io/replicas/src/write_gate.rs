@@ -4,7 +4,8 @@
 //!   disk writes. Linux would otherwise block the writing threads, whichever log they serve.
 //! - GATE-2: the appenders that wait share the disk evenly, by bytes. So a small producer doesn't wait behind a
 //!   backfill, and a large batch still reaches the front.
-//! - GATE-3: only a few threads at a time write to a directory, or wait for a log's writer lock.
+//! - GATE-3: only a few threads at a time write to a directory, or wait for a log's writer lock. The runtime's threads that
+//!   write in place have their own limit (WRITER-3) and aren't counted here, so an ordinary append only reads the gate.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};

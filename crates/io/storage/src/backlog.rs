@@ -17,6 +17,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
 
+use crossbeam_utils::CachePadded;
 use parking_lot::Mutex;
 
 use crate::directory_health::DirectoryHealth;
@@ -37,7 +38,7 @@ const WITHHELD: u64 = 8;
 /// The bytes of records that wait for the disk of one log directory.
 #[derive(Debug)]
 pub struct Backlog {
-    bytes: AtomicU64,
+    bytes: CachePadded<AtomicU64>,
     bytes_max: u64,
     stepped_bytes: AtomicU64,
     step_bytes: AtomicU64,
@@ -68,7 +69,7 @@ impl Backlog {
             } else {
                 u64::MAX
             },
-            bytes: AtomicU64::new(0),
+            bytes: CachePadded::default(),
             stepped_bytes: AtomicU64::new(0),
             step_bytes: AtomicU64::new(STEP_BYTES_FIRST),
             next_file: AtomicU64::new(0),

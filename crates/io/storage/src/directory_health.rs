@@ -26,6 +26,8 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use crossbeam_utils::CachePadded;
+
 use crate::backlog::Backlog;
 use crate::directory::Incarnation;
 use crate::file_system::FileSystem;
@@ -80,9 +82,10 @@ pub struct DirectoryHealth {
     mark: AtomicU8,
     reserve: Reserve,
     listener: OnceLock<Box<dyn Fn() + Send + Sync>>,
-    next_ticket: AtomicU64,
+    /// Every write changes it and one of `tickets`. So they share no cache line with the fields that every request reads.
+    next_ticket: CachePadded<AtomicU64>,
     /// The sequence numbers (tickets) of the running disk calls, to detect one that hangs. Zero is a free slot.
-    tickets: [AtomicU64; TICKETS],
+    tickets: [CachePadded<AtomicU64>; TICKETS],
 }
 
 impl fmt::Debug for DirectoryHealth {
@@ -120,8 +123,8 @@ impl DirectoryHealth {
             file_system,
             mark: AtomicU8::new(MARK_RIGHT),
             listener: OnceLock::new(),
-            next_ticket: AtomicU64::new(1),
-            tickets: [const { AtomicU64::new(0) }; TICKETS],
+            next_ticket: CachePadded::new(AtomicU64::new(1)),
+            tickets: [const { CachePadded::new(AtomicU64::new(0)) }; TICKETS],
         })
     }
 
@@ -360,7 +363,7 @@ impl DirectoryHealth {
             slot.compare_exchange(0, ticket, Ordering::AcqRel, Ordering::Relaxed)
                 .is_ok()
         });
-        PendingCall(free)
+        PendingCall(free.map(|slot| &**slot))
     }
 
     /// The sequence number (ticket) of the oldest running disk call. If a later check returns the same number, that

@@ -47,9 +47,10 @@ pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall, STALLE
 pub use file_system::{File, FileLock, FileRoom, FileStat, FileSystem, OpenMode};
 pub use home_volume::HomeVolume;
 pub use log::{
-    AgeCheck, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry, FileRead,
-    FlushTask, Flushed, FlushesEnd, IndexCheck, Log, LogContent, LogCopy, OpenInput, PendingAppend, PreparedRead,
-    ReadOutcome, ReadRequest, RebuiltIndexes, Retired, SegmentInfo, TailBudget, TimeLookup, TruncateOutcome,
+    AgeCheck, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, Deferral, DeferredRead, DeletionTask,
+    EpochEntry, FileRead, FlushTask, Flushed, FlushesEnd, IndexCheck, Log, LogContent, LogCopy, OpenInput,
+    PendingAppend, PreparedRead, ReadOutcome, ReadRequest, RebuiltIndexes, Retired, SegmentInfo, SharedPieces,
+    TailBudget, TimeLookup, TruncateOutcome,
 };
 pub use log::{CleaningBacklog, LastPage, LogSummary, RetentionPoint, SummaryTask};
 pub use log::{LogLock, LogWriter, Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair};

@@ -35,7 +35,13 @@ impl Chain {
         }
     }
 
-    /// The message as slices, in order. No slice is empty.
+    /// Leaves a place for records that are read while the message is sent.
+    pub(crate) fn put_place(&mut self, size_bytes: usize) {
+        self.records.push((self.fields.len(), Bytes::new()));
+        self.records_bytes += size_bytes;
+    }
+
+    /// The message as slices, in order. Only the places are empty.
     fn into_chunks(self) -> Vec<Bytes> {
         let mut fields = self.fields.freeze();
         let mut chunks = Vec::with_capacity(2 * self.records.len() + 1);

@@ -73,6 +73,17 @@ pub struct FetchPartition {
     pub current_leader: Option<FetchLeader>,
     /// The record batches in offset order, one or more in each slice. Only the last batch may be incomplete.
     pub records: Vec<Bytes>,
+    /// Records that follow `records`, and that the sender reads only when their turn comes.
+    pub deferred: Option<FetchDeferred>,
+}
+
+/// Records for which the encoded response has only a place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FetchDeferred {
+    /// The number by which the sender finds the records.
+    pub number: u32,
+    /// Their exact size.
+    pub size_bytes: u32,
 }
 
 impl FetchPartition {
@@ -90,13 +101,15 @@ impl FetchPartition {
             diverging_epoch: None,
             current_leader: None,
             records: Vec::new(),
+            deferred: None,
         }
     }
 
     /// The size of all records.
     #[must_use]
     pub fn records_bytes(&self) -> usize {
-        self.records.iter().map(Bytes::len).sum()
+        let deferred = self.deferred.map_or(0, |deferred| deferred.size_bytes as usize);
+        deferred + self.records.iter().map(Bytes::len).sum::<usize>()
     }
 }
 
@@ -241,17 +254,19 @@ impl Encoder {
                 .fields
                 .put_i32(partition.preferred_read_replica.map_or(-1, |replica| replica.0));
         }
-        self.records(&partition.records)?;
+        self.records(partition)?;
         if self.flexible {
             self.partition_tags(partition);
         }
         Ok(())
     }
 
-    fn records(&mut self, records: &[Bytes]) -> Result<(), EncodeError> {
-        let length: usize = records.iter().map(Bytes::len).sum();
-        self.array_length(length)?;
-        self.chain.put_records(records);
+    fn records(&mut self, partition: &FetchPartition) -> Result<(), EncodeError> {
+        self.array_length(partition.records_bytes())?;
+        self.chain.put_records(&partition.records);
+        if let Some(deferred) = partition.deferred {
+            self.chain.put_place(deferred.size_bytes as usize);
+        }
         Ok(())
     }
 

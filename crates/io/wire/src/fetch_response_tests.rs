@@ -100,6 +100,7 @@ fn partition() -> impl Strategy<Value = FetchPartition> {
     )
         .prop_map(
             |((index, error, offsets), aborted, replica, (diverging, leader), records)| FetchPartition {
+                deferred: None,
                 index: PartitionIndex(index),
                 error: ErrorCode::from_code(error),
                 high_watermark: Offset(offsets[0]),

@@ -37,7 +37,7 @@ pub use decode_guard::{
     DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body, check_response, decoded_bytes,
 };
 pub use fetch_response::{
-    FetchAbortedTransaction, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic,
+    FetchAbortedTransaction, FetchDeferred, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic,
 };
 pub use frame::{FrameError, FrameReader, FrameStep, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 pub use kafka_protocol::{messages, protocol};

@@ -13,12 +13,13 @@ use crate::apis::response_header_version;
 /// An encoded response: size prefix, header and body.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ResponseFrame {
-    /// The frame's bytes as slices, in the order of sending. No slice is empty.
+    /// The frame's bytes as slices, in the order of sending. An empty slice marks the place of
+    /// [`crate::FetchPartition::deferred`] records.
     pub chunks: Vec<Bytes>,
 }
 
 impl ResponseFrame {
-    /// The size of the frame, including the size prefix.
+    /// The size of the frame, with the size prefix and without deferred records.
     #[must_use]
     pub fn len(&self) -> usize {
         self.chunks.iter().map(Bytes::len).sum()

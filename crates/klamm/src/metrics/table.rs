@@ -261,7 +261,7 @@ const JMX: &[Row] = &[
     Row(
         "kafka_server_brokertopicmetrics_totalfetchrequests",
         Meter,
-        "Fetch requests of consumers, once for each partition",
+        "Fetch requests of consumers, once for each partition that is read",
         Topic(|traffic| &traffic.fetches),
     ),
     Row(

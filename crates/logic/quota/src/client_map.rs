@@ -51,6 +51,11 @@ impl<K: Eq + Hash, V: Default> ClientMap<K, V> {
     }
 
     /// The entry of a key, if there is one.
+    pub fn get(&self, key: &K) -> Option<&V> {
+        self.entries.get(key)
+    }
+
+    /// Like [`Self::get`], for a change.
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.entries.get_mut(key)
     }

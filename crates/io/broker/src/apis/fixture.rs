@@ -119,9 +119,26 @@ impl LoneBroker {
         ApiRequest::new(header, body.freeze(), Arc::clone(&self.client))
     }
 
-    /// Dispatches a request to its handler.
+    /// Dispatches a request to its handler, and fills in the deferred records of its response.
     pub(super) fn send<T: Request + Encodable>(&self, version: i16, request: &T) -> Handling {
-        dispatch(self.context(), self.incoming(version, request))
+        let (handling, client) = (
+            dispatch(self.context(), self.incoming(version, request)),
+            Arc::clone(&self.client),
+        );
+        Box::pin(async move {
+            let (handled, mut sent) = (handling.await?, Vec::new());
+            let deferred = std::mem::take(&mut *client.deferred.lock());
+            if deferred.is_empty() {
+                return Ok(handled);
+            }
+            let frame = handled.unwrap();
+            crate::network::write_with_deferred(&mut sent, frame, deferred, |_| {}, || {})
+                .await
+                .unwrap();
+            Ok(Some(wire::ResponseFrame {
+                chunks: vec![sent.into()],
+            }))
+        })
     }
 
     /// Sends a request, and decodes the response.

@@ -38,7 +38,7 @@ mod permission_tests;
 #[cfg(test)]
 pub(crate) mod secured_fixture;
 
-pub(crate) use self::records::fetch_session_cache::FetchTarget;
+pub(crate) use self::records::fetch_session_cache::{FetchTarget, RecentSession};
 pub use self::records::schemas::MisfitCount;
 pub(crate) use audit_log::AuditLog;
 pub(crate) use exchange::{ApiFault, Handled, Handling};

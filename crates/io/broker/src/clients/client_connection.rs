@@ -8,13 +8,13 @@ use std::time::Duration;
 use access::{Principal, Requester};
 use metadata::proto::Origin;
 use parking_lot::Mutex;
-use replicas::Reservation;
+use replicas::{DeferredRecords, Reservation};
 use tokio::time::Instant;
 use types::TopicIdPartition;
 
 use super::client_usage::UsageMeter;
-use super::{KnownDepartures, QuotaClient};
-use crate::apis::FetchTarget;
+use super::{KnownDepartures, QuotaClient, SharedTimer};
+use crate::apis::{FetchTarget, RecentSession};
 
 /// A client's connection.
 #[derive(Debug)]
@@ -51,6 +51,10 @@ pub struct ClientConnection {
     pub(crate) appending: Arc<Mutex<Option<TopicIdPartition>>>,
     /// The memory of the records in the next response. A fetch is always the oldest request of its connection (CONN-5).
     pub(crate) response_room: Mutex<Option<Reservation>>,
+    /// The records for the places in the next response, in their order.
+    pub(crate) deferred: Mutex<Vec<DeferredRecords>>,
+    /// The connection's fetch session.
+    pub(crate) recent_session: RecentSession,
     /// The partition that the next Fetch reads first (FETCH-API-4).
     pub(crate) left_out: Mutex<Option<FetchTarget>>,
     /// Whether a stranded leader has refused a batch since the connection's last Metadata request (STALL-1).
@@ -59,6 +63,8 @@ pub struct ClientConnection {
     pub(crate) was_out_of_time: AtomicBool,
     /// The departures of brokers that need no further notice on this connection (DEPART-3).
     pub(crate) known_departures: KnownDepartures,
+    /// For the deadlines of the requests that wait.
+    pub(crate) timer: SharedTimer,
 }
 
 /// A client's software (KIP-511).
@@ -90,10 +96,13 @@ impl ClientConnection {
             step_nanos: AtomicU64::new(0),
             appending: Arc::default(),
             response_room: Mutex::default(),
+            deferred: Mutex::default(),
+            recent_session: RecentSession::default(),
             left_out: Mutex::default(),
             is_sent_away: AtomicBool::new(false),
             was_out_of_time: AtomicBool::new(false),
             known_departures: KnownDepartures::default(),
+            timer: SharedTimer::default(),
         }
     }
 

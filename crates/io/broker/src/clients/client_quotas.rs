@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use config::QuotaConfig;
 use metadata::{EntityName, MetadataImage, QuotaEntity};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use quota::{Applicable, ClientMap, Rate, Windows, applicable};
 use types::TimestampMs;
 
@@ -72,7 +72,8 @@ impl QuotaClient<'_> {
 pub struct ClientQuotas {
     windows: Windows,
     hasher: RandomState,
-    rates: Mutex<ClientMap<RateKey, Rate>>,
+    /// Only a new client locks the whole map, so clients wait only for those that share their rate.
+    rates: RwLock<ClientMap<RateKey, Mutex<Rate>>>,
 }
 
 /// One use of a quota that was recorded for a client, and the resulting throttle time.
@@ -109,7 +110,7 @@ impl ClientQuotas {
         Self {
             windows: Windows::new(config.windows, config.window),
             hasher: RandomState::new(),
-            rates: Mutex::default(),
+            rates: RwLock::default(),
         }
     }
 
@@ -208,8 +209,8 @@ impl ClientQuotas {
         if wait_ms == 0 {
             return Ok(());
         }
-        if let Some(rate) = self.rates.lock().get_mut(&key) {
-            rate.take_back(1.0);
+        if let Some(rate) = self.rates.read().get(&key) {
+            rate.lock().take_back(1.0);
         }
         Err(self.at_most_a_window(wait_ms))
     }
@@ -225,13 +226,17 @@ impl ClientQuotas {
     /// Adds `used` to the measured rate of `key`. Returns the throttle time in milliseconds, and whether `key` had no
     /// other recent usage.
     fn record(&self, key: RateKey, used: f64, limit: f64, now: TimestampMs) -> (i64, bool) {
-        let mut rates = self.rates.lock();
+        let record = |rate: &mut Rate| {
+            let is_alone = rate.used(self.windows, now) <= 0.0;
+            rate.record(self.windows, now, used);
+            (rate.throttle_ms(self.windows, now, limit), is_alone)
+        };
+        if let Some(rate) = self.rates.read().get(&key) {
+            return record(&mut rate.lock());
+        }
         let kept_ms = self.windows.total_ms();
-        let is_over = |rate: &Rate| rate.last_window().is_none_or(|last| now.since(last) >= kept_ms);
-        let rate = rates.entry(key, is_over);
-        let is_alone = rate.used(self.windows, now) <= 0.0;
-        rate.record(self.windows, now, used);
-        (rate.throttle_ms(self.windows, now, limit), is_alone)
+        let is_over = |rate: &Mutex<Rate>| rate.lock().last_window().is_none_or(|last| now.since(last) >= kept_ms);
+        record(self.rates.write().entry(key, is_over).get_mut())
     }
 
     fn at_most_a_window(&self, wait_ms: i64) -> Duration {
@@ -241,8 +246,8 @@ impl ClientQuotas {
 
     /// Refunds a charge to the client's quota. Fetch uses this if it throttles the client and sends no records.
     pub(crate) fn take_back(&self, charge: &Charge) {
-        if let Some(rate) = self.rates.lock().get_mut(&charge.key) {
-            rate.take_back(charge.used);
+        if let Some(rate) = self.rates.read().get(&charge.key) {
+            rate.lock().take_back(charge.used);
         }
     }
 }

@@ -7,6 +7,7 @@ mod client_usage;
 mod departures;
 mod newcomer_watch;
 mod scarce_resources;
+mod shared_timer;
 mod throttled_readers;
 
 pub use client_connection::{ClientConnection, ClientSoftware};
@@ -16,4 +17,5 @@ pub use client_usage::ClientUsage;
 pub(crate) use departures::{Departures, KnownDepartures, Notice};
 pub(crate) use newcomer_watch::watch_newcomers;
 pub(crate) use scarce_resources::scarce_resources;
+pub(crate) use shared_timer::SharedTimer;
 pub(crate) use throttled_readers::ThrottledReaders;

@@ -9,7 +9,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use queues::LetterMetrics;
-use replicas::ReplicaMetrics;
+use replicas::{PerThreadCounter, ReplicaMetrics};
 
 use super::memory_metrics::MemoryMetrics;
 use super::request_times::RequestTimes;
@@ -21,24 +21,32 @@ pub struct ApiLabels {
     pub api: &'static str,
 }
 
+/// The series of one API. A connection keeps them, because each look-up in a family takes that family's lock.
+#[derive(Debug)]
+pub(crate) struct ApiSeries {
+    pub(crate) api: &'static str,
+    pub(crate) requests: PerThreadCounter,
+    pub(crate) times: RequestTimes,
+}
+
 /// A broker's metrics.
 #[derive(Debug, Default)]
 pub struct BrokerMetrics {
     /// The metrics that the replicas update.
     pub replicas: Arc<ReplicaMetrics>,
     /// The number of requests, by API.
-    pub requests: Family<ApiLabels, Counter>,
+    pub requests: Family<ApiLabels, PerThreadCounter>,
     /// Seconds from a request's arrival to its answer.
     pub request_seconds: Family<ApiLabels, RequestTimes>,
     listener_connections: Family<String, Gauge>,
     /// The number of open client connections.
     pub connections: Gauge,
     /// Bytes of record batches appended by producers.
-    pub produced_bytes: Counter,
+    pub produced_bytes: PerThreadCounter,
     /// The number of records that producers have appended.
-    pub produced_records: Counter,
+    pub produced_records: PerThreadCounter,
     /// Bytes of record batches read by consumers.
-    pub fetched_bytes: Counter,
+    pub fetched_bytes: PerThreadCounter,
     /// Operations that the authorizer denied. Checks that only filter a list aren't counted.
     pub authorization_refusals: Counter,
     pub(crate) memory: MemoryMetrics,
@@ -51,6 +59,14 @@ impl BrokerMetrics {
         Self {
             replicas,
             ..Self::default()
+        }
+    }
+
+    pub(crate) fn series_of(&self, api: &'static str) -> ApiSeries {
+        ApiSeries {
+            api,
+            requests: self.requests.get_or_create_owned(&ApiLabels { api }),
+            times: self.request_seconds.get_or_create_owned(&ApiLabels { api }),
         }
     }
 
@@ -195,26 +211,6 @@ impl BrokerMetrics {
             &self.replicas.scrubbed_bytes,
         );
         counter(
-            "klamm_server_produced_bytes",
-            "Bytes appended by producers",
-            &self.produced_bytes,
-        );
-        counter(
-            "klamm_server_produced_records",
-            "Records appended by producers",
-            &self.produced_records,
-        );
-        counter(
-            "klamm_server_fetched_bytes",
-            "Bytes read by consumers",
-            &self.fetched_bytes,
-        );
-        counter(
-            "klamm_server_replicated_bytes",
-            "Bytes replicated from leaders",
-            &self.replicas.replicated_bytes,
-        );
-        counter(
             "klamm_log_cleaner_read_bytes",
             "Bytes of segments that were compacted",
             &self.replicas.cleaner_read_bytes,
@@ -238,6 +234,28 @@ impl BrokerMetrics {
             "klamm_server_authorization_refusals",
             "Client operations that the authorizer denied",
             &self.authorization_refusals,
+        );
+        let mut per_thread =
+            |name: &str, text: &str, counter: &PerThreadCounter| registry.register(name, text, counter.clone());
+        per_thread(
+            "klamm_server_produced_bytes",
+            "Bytes appended by producers",
+            &self.produced_bytes,
+        );
+        per_thread(
+            "klamm_server_produced_records",
+            "Records appended by producers",
+            &self.produced_records,
+        );
+        per_thread(
+            "klamm_server_fetched_bytes",
+            "Bytes read by consumers",
+            &self.fetched_bytes,
+        );
+        per_thread(
+            "klamm_server_replicated_bytes",
+            "Bytes replicated from leaders",
+            &self.replicas.replicated_bytes,
         );
         self.memory.register(registry);
         self.coordinators.register(registry);

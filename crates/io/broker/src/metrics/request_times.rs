@@ -1,13 +1,16 @@
 //! A histogram of request times. Kafka's metrics need quantiles, and the Prometheus library's histogram doesn't expose
 //! the buckets to compute them from.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use std::{array, fmt};
 
+use crossbeam_utils::CachePadded;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::{MetricType, TypedMetric};
+use thread_local::ThreadLocal;
 
 /// The upper bound of the first bucket. Each further bound is twice the previous one.
 const FIRST_BOUND_MICROS: u64 = 250;
@@ -20,9 +23,12 @@ fn bound_seconds(bucket: usize) -> f64 {
     (FIRST_BOUND_MICROS << bucket) as f64 / 1e6
 }
 
-/// A histogram of how long the requests of one API took.
+/// A histogram of how long the requests of one API took. Each thread counts in its own cache lines. Clones share the counts.
+#[derive(Debug, Default, Clone)]
+pub struct RequestTimes(Arc<ThreadLocal<CachePadded<ThreadTimes>>>);
+
 #[derive(Debug, Default)]
-pub struct RequestTimes {
+struct ThreadTimes {
     buckets: [AtomicU64; BUCKETS],
     sum_micros: AtomicU64,
 }
@@ -32,12 +38,18 @@ impl RequestTimes {
     pub fn observe(&self, took: Duration) {
         let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
         let bucket = micros.div_ceil(FIRST_BOUND_MICROS).next_power_of_two().ilog2() as usize;
-        self.buckets[bucket.min(BUCKETS - 1)].fetch_add(1, Relaxed);
-        self.sum_micros.fetch_add(micros, Relaxed);
+        let own = self.0.get_or_default();
+        own.buckets[bucket.min(BUCKETS - 1)].fetch_add(1, Relaxed);
+        own.sum_micros.fetch_add(micros, Relaxed);
     }
 
     pub(crate) fn counts(&self) -> TimeCounts {
-        TimeCounts(array::from_fn(|at| self.buckets[at].load(Relaxed)))
+        TimeCounts(array::from_fn(|at| self.sum(|times| &times.buckets[at])))
+    }
+
+    fn sum(&self, counter: impl Fn(&ThreadTimes) -> &AtomicU64) -> u64 {
+        let counts = self.0.iter().map(|times| counter(times).load(Relaxed));
+        counts.fold(0, u64::wrapping_add)
     }
 }
 
@@ -50,7 +62,7 @@ impl EncodeMetric for RequestTimes {
         let counts = self.counts();
         let mut buckets: Vec<(f64, u64)> = (0..SHOWN).map(bound_seconds).zip(counts.0).collect();
         buckets.push((f64::INFINITY, counts.0[SHOWN..].iter().sum()));
-        let sum = self.sum_micros.load(Relaxed) as f64 / 1e6;
+        let sum = self.sum(|times| &times.sum_micros) as f64 / 1e6;
         encoder.encode_histogram::<NoLabelSet>(sum, counts.total(), &buckets, None)
     }
 
@@ -118,7 +130,7 @@ mod tests {
             Histogram::new(exponential_buckets(0.000_25, 2.0, 16)),
         );
         for took in [0, 250, 251, 1000, 70_000, 9_000_000, 1 << 40].map(Duration::from_micros) {
-            ours.observe(took);
+            std::thread::scope(|scope| drop(scope.spawn(|| ours.observe(took))));
             theirs.observe(took.as_secs_f64());
         }
         assert_eq!(lines(ours), lines(theirs));

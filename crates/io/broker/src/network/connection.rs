@@ -47,7 +47,7 @@ use super::turns::{Turns, step};
 use crate::apis::{ApiFault, Handling, api_name};
 use crate::clients::{ClientConnection, ClientSoftware};
 use crate::context::ApiRequest;
-use crate::metrics::{ApiLabels, BrokerMetrics};
+use crate::metrics::{ApiSeries, BrokerMetrics};
 
 /// The requests that start while earlier ones wait. Their responses only say whether they have succeeded.
 const STARTED_EARLY: [ApiKey; 4] = [
@@ -81,6 +81,8 @@ pub(super) struct Connection {
     dispatcher: Arc<dyn Dispatcher>,
     settings: ConnectionSettings,
     metrics: Arc<BrokerMetrics>,
+    /// The metrics of the APIs that the client has used.
+    series: Vec<ApiSeries>,
     client: Arc<ClientConnection>,
     client_id: Option<String>,
     /// The memory of the request that isn't decoded, or whose batches aren't all appended yet. There is at most one (CONN-7).
@@ -98,6 +100,8 @@ enum End {
     Session(&'static str),
     Fault(ApiFault),
     Write(io::Error),
+    /// The records of a response that has begun can't be read (DEFER-3).
+    Unreadable(Box<replicas::ReadError>),
     /// The client doesn't read its responses.
     Stalled,
     SlowRequest,
@@ -115,6 +119,7 @@ impl Connection {
             dispatcher,
             settings,
             metrics,
+            series: Vec::new(),
             client: Arc::new(client),
             client_id: None,
             unappended: None,
@@ -281,7 +286,10 @@ impl Connection {
             self.unappended = room.take();
         }
         let api = api_name(header.api_key);
-        self.metrics.requests.get_or_create(&ApiLabels { api }).inc();
+        match self.series.iter().find(|series| series.api == api) {
+            Some(series) => series.requests.inc(),
+            None => self.series.push_mut(self.metrics.series_of(api)).requests.inc(),
+        };
         let request = ApiRequest::new(header, frame, Arc::clone(&self.client));
         let (turns, started) = (
             &self.settings.turns,
@@ -353,10 +361,9 @@ impl Connection {
     }
 
     fn observe(&self, &Started { api, started, .. }: &Started) {
-        self.metrics
-            .request_seconds
-            .get_or_create(&ApiLabels { api })
-            .observe(started.elapsed());
+        if let Some(series) = self.series.iter().find(|series| series.api == api) {
+            series.times.observe(started.elapsed());
+        }
     }
 
     /// Writes a response. `holds_requests` says whether later requests keep memory meanwhile.
@@ -373,9 +380,11 @@ impl Connection {
         match done.handled {
             Ok(None) => Ok(()),
             Ok(Some(frame)) => {
-                let written = outgoing::write(sink, frame, room, &memory.responses, *max_idle, is_in_the_way).await;
+                let (deferred, pool) = (std::mem::take(&mut *self.client.deferred.lock()), &memory.responses);
+                let written = outgoing::write(sink, frame, deferred, room, pool, *max_idle, is_in_the_way).await;
                 written.map_err(|unwritten| match unwritten {
                     Unwritten::Failed(error) => End::Write(error),
+                    Unwritten::Unreadable(error) => End::Unreadable(Box::new(error)),
                     Unwritten::Stalled => End::Stalled,
                     Unwritten::NoMemory { bytes } => End::Fault(ApiFault::NoMemory { bytes }),
                 })
@@ -406,6 +415,7 @@ impl Connection {
             }
             End::Fault(ApiFault::Closed | ApiFault::Abandoned) => return,
             End::Frame(error) => error,
+            End::Unreadable(error) => error,
             End::Fault(fault) => fault,
             End::Session(reason) => reason,
             End::Misdirected => &"the client keeps asking for another broker's partition, and may have an old address",

@@ -32,7 +32,7 @@ use tokio::time::{sleep, timeout};
 
 use super::connection::{Connection, ConnectionSettings, remember_software, stopped};
 use super::connection_limits::{CreationRates, connection_limits};
-use super::dispatcher::{BrokerDispatcher, Dispatcher};
+use super::dispatcher::BrokerDispatcher;
 use super::hung_appends::HungAppends;
 use super::in_flight::DeepBytes;
 use super::shared_stream::{SharedStream, is_closed};
@@ -68,7 +68,6 @@ pub(crate) struct ListenerSocket {
 #[derive(Debug)]
 pub(crate) struct KafkaServer {
     broker: Arc<BrokerContext>,
-    dispatcher: Arc<dyn Dispatcher>,
     settings: ConnectionSettings,
     connections: Arc<ConnectionLimits>,
     /// The configured connection creation rates, with the metadata image that they were read from.
@@ -94,7 +93,6 @@ impl KafkaServer {
         };
         Arc::new(Self {
             broker: Arc::clone(broker),
-            dispatcher: Arc::new(BrokerDispatcher(Arc::clone(broker))),
             settings,
             connections: ConnectionLimits::new(Limits::default()),
             creation_rates: Mutex::default(),
@@ -360,7 +358,7 @@ impl KafkaServer {
         ]
         .map(Counted::new);
         let mut connection = Connection::new(
-            Arc::clone(&self.dispatcher),
+            Arc::new(BrokerDispatcher(Arc::new(BrokerContext::clone(&self.broker)))),
             self.settings.clone(),
             Arc::clone(&self.metrics),
             client,

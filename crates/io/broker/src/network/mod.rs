@@ -22,4 +22,6 @@ pub use client_streams::ClientStreams;
 pub use connection_limits::connection_limits;
 pub use controller_clients::ControllerClients;
 pub(crate) use listener::{KafkaServer, ListenerSocket};
+#[cfg(test)]
+pub(crate) use outgoing::{Unwritten, write, write_with_deferred};
 pub(crate) use socket_buffers::BufferedStream;

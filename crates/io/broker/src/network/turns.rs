@@ -11,16 +11,22 @@
 //! A write that waits for the CPU looks like one to a slow disk, and its thread is replaced (WRITER-3). The new threads would
 //! take all waiting requests out of the line, only to find the disk's threads taken. So while the node is short of CPU, the
 //! front of the line also waits until fewer steps run than there are cores.
+//!
+//! An ordinary step writes nothing that other threads read. Each thread adds its time to the slice in parts, and the running
+//! steps are counted only while the node is short of CPU.
 
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::task::Poll;
 use std::time::Duration;
 
+use crossbeam_utils::CachePadded;
 use rpc::Delays;
 use rustix::time::{ClockId, clock_gettime};
+use thread_local::ThreadLocal;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
@@ -35,6 +41,8 @@ const SLICE_NANOS: u64 = 250_000;
 const YIELD_MAX: Duration = Duration::from_millis(100);
 /// If no step ends in this time, plus the node's slack, the running ones are taken to wait for a disk.
 const STEP_MAX: Duration = Duration::from_millis(200);
+/// A thread asks at this interval whether the node is short of CPU, because the question takes a lock.
+const SHORTAGE_CHECK: Duration = Duration::from_millis(5);
 
 /// The line for work on records.
 #[derive(Debug)]
@@ -42,13 +50,25 @@ pub(super) struct Turns {
     /// Its front has one place for each thread.
     line: Arc<FairLine>,
     slice_nanos: u64,
-    spent_nanos: AtomicU64,
+    spent_nanos: CachePadded<AtomicU64>,
+    /// Whether `spent_nanos` has reached a slice. Every step reads it, and it changes only twice in a slice.
+    is_spent: AtomicBool,
+    threads: ThreadLocal<CachePadded<ThreadState>>,
     /// The cost of the last measured step. A new connection starts with it, so that reconnecting brings no advantage.
-    usual_nanos: AtomicU64,
+    usual_nanos: CachePadded<AtomicU64>,
     delays: Delays,
     cores: usize,
+    /// The running steps that began while the node was short of CPU.
     running: AtomicUsize,
     step_ended: Notify,
+}
+
+#[derive(Debug, Default)]
+struct ThreadState {
+    /// The thread's work that isn't added to the slice yet.
+    spent_nanos: Cell<u64>,
+    is_short_of_cpu: Cell<bool>,
+    next_check: Cell<Option<Instant>>,
 }
 
 /// One step of work, which doesn't await anything. It is counted when it is dropped.
@@ -58,6 +78,8 @@ pub(super) struct Turn<'a> {
     began: Instant,
     /// The thread's CPU time. Reading it takes a system call, so it is set only while others wait.
     began_cpu: Option<Duration>,
+    /// Whether it is one of [`Turns::running`].
+    is_running: bool,
 }
 
 impl Turns {
@@ -67,8 +89,10 @@ impl Turns {
         Arc::new(Self {
             line: FairLine::new(threads),
             slice_nanos: SLICE_NANOS * threads as u64,
-            spent_nanos: AtomicU64::new(0),
-            usual_nanos: AtomicU64::new(0),
+            spent_nanos: CachePadded::default(),
+            is_spent: AtomicBool::new(false),
+            threads: ThreadLocal::new(),
+            usual_nanos: CachePadded::default(),
             delays,
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             running: AtomicUsize::new(0),
@@ -78,7 +102,7 @@ impl Turns {
 
     /// Waits until the client may do one step of work. The caller must keep polling, or it holds up the line.
     pub(super) async fn wait<'a>(&'a self, client: &'a ClientConnection) -> Turn<'a> {
-        let is_spent = || self.spent_nanos.load(Relaxed) >= self.slice_nanos;
+        let is_spent = || self.is_spent.load(Relaxed);
         let has_line = self.has_line();
         if has_line || is_spent() || self.lacks_core() {
             let cost = match client.step_nanos.load(Relaxed) {
@@ -89,6 +113,7 @@ impl Turns {
             if is_spent() {
                 let _ = timeout(YIELD_MAX, tokio::task::yield_now()).await;
                 self.spent_nanos.store(0, Relaxed);
+                self.is_spent.store(false, Relaxed);
             }
             while self.lacks_core() {
                 let ended = timeout(STEP_MAX + self.delays.own_slack(), self.step_ended.notified());
@@ -97,12 +122,17 @@ impl Turns {
                 }
             }
         }
-        self.running.fetch_add(1, Relaxed);
+        let began = Instant::now();
+        let is_running = self.is_short_of_cpu(began);
+        if is_running {
+            self.running.fetch_add(1, Relaxed);
+        }
         Turn {
             turns: self,
             client,
-            began: Instant::now(),
+            began,
             began_cpu: has_line.then(thread_cpu_time),
+            is_running,
         }
     }
 
@@ -112,7 +142,28 @@ impl Turns {
     }
 
     fn lacks_core(&self) -> bool {
-        self.running.load(Relaxed) >= self.cores && !self.delays.control_delay().is_zero()
+        self.running.load(Relaxed) >= self.cores && self.is_short_of_cpu(Instant::now())
+    }
+
+    fn is_short_of_cpu(&self, now: Instant) -> bool {
+        let thread = self.threads.get_or_default();
+        if thread.next_check.get().is_none_or(|due| due <= now) {
+            thread.next_check.set(Some(now + SHORTAGE_CHECK));
+            thread.is_short_of_cpu.set(!self.delays.control_delay().is_zero());
+        }
+        thread.is_short_of_cpu.get()
+    }
+
+    /// Counts a step's time towards the slice.
+    fn spend(&self, nanos: u64) {
+        let own = &self.threads.get_or_default().spent_nanos;
+        own.set(own.get() + nanos);
+        if own.get() >= SLICE_NANOS {
+            let part = own.take();
+            if self.spent_nanos.fetch_add(part, Relaxed) + part >= self.slice_nanos {
+                self.is_spent.store(true, Relaxed);
+            }
+        }
     }
 
     /// Gives a handler a turn for each step but its first, for as long as it `needs_turn`.
@@ -154,16 +205,16 @@ pub(super) async fn step(work: &mut Handling, mut turn: Option<Turn<'_>>) -> Opt
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
         let turns = self.turns;
-        turns
-            .spent_nanos
-            .fetch_add(self.began.elapsed().as_nanos() as u64, Relaxed);
+        turns.spend(self.began.elapsed().as_nanos() as u64);
         if let Some(began) = self.began_cpu {
             let cost = thread_cpu_time().saturating_sub(began).as_nanos() as u64;
             self.client.step_nanos.store(cost, Relaxed);
             turns.usual_nanos.store(cost, Relaxed);
         }
-        let _ = turns.running.try_update(Relaxed, Relaxed, |steps| steps.checked_sub(1));
-        turns.step_ended.notify_one();
+        if self.is_running {
+            let _ = turns.running.try_update(Relaxed, Relaxed, |steps| steps.checked_sub(1));
+            turns.step_ended.notify_one();
+        }
     }
 }
 
@@ -202,6 +253,20 @@ mod tests {
         assert!(began.elapsed().is_zero());
         running.push(turns.wait(&client).await);
         assert!(began.elapsed() >= STEP_MAX);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn short_steps_of_a_healthy_node_change_the_shared_state_only_when_they_fill_a_slice() {
+        let (turns, client) = (Turns::new(Delays::default()), client());
+        for _ in 0..5 {
+            assert_eq!(turns.spent_nanos.load(Relaxed), 0);
+            let mut turn = turns.wait(&client).await;
+            assert_eq!(turns.running.load(Relaxed), 0);
+            turn.began -= Duration::from_nanos(SLICE_NANOS / 5);
+        }
+        assert!(turns.is_spent.load(Relaxed));
+        drop(turns.wait(&client).await);
+        assert!(!turns.is_spent.load(Relaxed));
     }
 
     #[tokio::test]

@@ -16,7 +16,7 @@ impl ReplicaManager {
         self.table.hosted().len()
     }
 
-    /// The replicas for which `is_wanted` holds. It must take no lock, because the map of replicas is locked meanwhile.
+    /// The replicas for which `is_wanted` holds.
     #[must_use]
     pub fn partitions_that(&self, is_wanted: impl Fn(&Partition) -> bool) -> Vec<Arc<Partition>> {
         let hosted = self.table.hosted();

@@ -1,19 +1,20 @@
 //! The state of each replica on this broker. `partition::next_step` has the rules, and `reconciler` follows them.
 //!
 //! Each change is one call of [`Entries::replace`] under the table's lock. So the checkpoint writer sees every log exactly once,
-//! and so do the heartbeats' reports. Requests only look for serving replicas, which have a map with a lock of its own.
+//! and so do the heartbeats' reports. Requests only look for serving replicas, which have a persistent map that is read without a lock.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard};
+use arc_swap::{ArcSwap, Guard};
+use parking_lot::{Mutex, MutexGuard};
 use partition::ReplicaState;
 use types::{TopicIdPartition, TopicName};
 
 use crate::logs::{FoundLog, Place};
 use crate::partition::{LogOffsets, Partition};
 
-type Hosted = HashMap<TopicIdPartition, Arc<Partition>>;
+type Hosted = imbl::HashMap<TopicIdPartition, Arc<Partition>>;
 
 /// A [`ReplicaState`] with its data.
 #[derive(Debug)]
@@ -65,9 +66,9 @@ impl Replica {
 /// The replicas of a broker.
 #[derive(Debug, Default)]
 pub(super) struct ReplicaTable {
-    /// It is locked before `hosted`.
     unserved: Mutex<Unserved>,
-    hosted: RwLock<Hosted>,
+    /// It is replaced only under the lock of `unserved`.
+    hosted: ArcSwap<Hosted>,
 }
 
 /// The replicas that don't serve. A healthy broker has none between two changes of the metadata.
@@ -85,7 +86,7 @@ struct Unserved {
 /// The locked table.
 pub(super) struct Entries<'a> {
     unserved: MutexGuard<'a, Unserved>,
-    hosted: &'a RwLock<Hosted>,
+    hosted: &'a ArcSwap<Hosted>,
 }
 
 impl ReplicaTable {
@@ -96,9 +97,9 @@ impl ReplicaTable {
         }
     }
 
-    /// The serving replicas.
-    pub(super) fn hosted(&self) -> RwLockReadGuard<'_, Hosted> {
-        self.hosted.read()
+    /// The replicas that serve now. The result keeps them in memory, so don't hold it during a wait.
+    pub(super) fn hosted(&self) -> Guard<Arc<Hosted>> {
+        self.hosted.load()
     }
 }
 
@@ -108,7 +109,7 @@ impl Entries<'_> {
         if let Some(replica) = self.unserved.replicas.get(&id) {
             return look(replica);
         }
-        let serving = self.hosted.read().get(&id).cloned();
+        let serving = self.hosted.load().get(&id).cloned();
         look(&serving.map_or(Replica::Absent, Replica::Serving))
     }
 
@@ -133,12 +134,17 @@ impl Entries<'_> {
         }
         let old = match new {
             Replica::Serving(partition) => {
-                self.hosted.write().insert(id, partition);
+                let hosted = self.hosted.load().update(id, partition);
+                self.hosted.store(Arc::new(hosted));
                 self.unserved.replicas.remove(&id)
             }
             new => {
                 let old = self.unserved.replicas.insert(id, new);
-                old.or_else(|| self.hosted.write().remove(&id).map(Replica::Serving))
+                old.or_else(|| {
+                    let (partition, others) = self.hosted.load().extract(&id)?;
+                    self.hosted.store(Arc::new(others));
+                    Some(Replica::Serving(partition))
+                })
             }
         };
         old.unwrap_or(Replica::Absent)

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 
-use super::TrafficByTopic;
+use super::{PerThreadCounter, TrafficByTopic};
 use crate::ClientMemory;
 
 /// The metrics of a broker's replicas. They measure the same quantities as Kafka's metrics.
@@ -17,7 +17,7 @@ pub struct ReplicaMetrics {
     /// The memory for the state of clients.
     pub client_memory: Arc<ClientMemory>,
     /// Bytes of record batches replicated from leaders.
-    pub replicated_bytes: Counter,
+    pub replicated_bytes: PerThreadCounter,
     /// ISR shrinks that this broker proposed and the controller committed.
     pub isr_shrinks: Counter,
     /// ISR expansions that this broker proposed and the controller committed.

@@ -184,6 +184,7 @@ impl Partition {
             }
         } else {
             state.log.release_tail_below(before);
+            state.log.release_unread();
         }
     }
 

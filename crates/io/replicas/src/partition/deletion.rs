@@ -115,6 +115,7 @@ impl Partition {
             self.share_log_start(&state);
             let wakes = Wakes {
                 marks: state.followers(),
+                readers: std::mem::take(&mut state.readers),
                 ..Wakes::default()
             };
             (wakes, before)

@@ -4,8 +4,8 @@
 //! request and stops the replication sessions of the old role.
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
 use logging::Reminder;
@@ -126,7 +126,7 @@ pub(super) struct State {
     /// When it did so.
     pub(super) registered_at: Instant,
     pub(super) waiters: OffsetWaiters<Waiter>,
-    pub(super) readers: Vec<Weak<Notify>>,
+    pub(super) readers: Vec<super::watch::Registration>,
     /// On the leader: consumers that were redirected to a follower (KIP-392).
     pub(super) redirects: Redirects,
     /// On the leader: transactions whose first batch waits for the transaction coordinator's verification (KIP-890).

@@ -8,15 +8,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use partition::{FetchPosition, IsolationLevel, ReadRefusal, ReadView, Readable, ReplicaStanding};
-use storage::{AbortedTransaction, LogError, PreparedRead, ReadOutcome};
+use storage::{AbortedTransaction, Deferral, LogError, PreparedRead, ReadOutcome};
 use thiserror::Error;
-use tokio::sync::Notify;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset};
 
+use super::deferred_records::DeferredRecords;
 use super::list_offsets::CHANGE_PAUSE;
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::tiered::RemoteRead;
-use super::wakes::add_reader;
 use crate::blocking::{BlockingPool, yield_after};
 
 /// One partition of a Fetch request.
@@ -60,6 +59,8 @@ pub struct ReadResult {
     pub diverging: Option<EpochEnd>,
     /// Set in place of `records`, if only the bucket has them.
     pub remote: Option<RemoteRead>,
+    /// Set in place of `records`, if the caller has allowed it.
+    pub deferred: Option<DeferredRecords>,
 }
 
 /// Why a read failed.
@@ -76,17 +77,6 @@ pub enum ReadError {
     Gap(Offset),
 }
 
-/// Wakes a Fetch request that waits for new records in one or several partitions.
-#[derive(Debug, Clone, Default)]
-pub struct ReadWaiter(Arc<Notify>);
-
-impl ReadWaiter {
-    /// Waits until the high watermark advances or the replica's role changes in one of the partitions.
-    pub async fn woken(&self) {
-        self.0.notified().await;
-    }
-}
-
 /// A read of the log that was prepared under the partition's lock.
 struct PlannedRead {
     prepared: PreparedRead,
@@ -100,15 +90,52 @@ impl Partition {
     /// # Errors
     /// See [`ReadError`].
     pub async fn read(&self, request: &ReadRequest, pool: &BlockingPool) -> Result<ReadResult, ReadError> {
+        self.read_or_defer(request, pool, None).await
+    }
+
+    /// As [`Self::read`]. If the caller passes this partition as `deferring`, a large read may be [`ReadResult::deferred`].
+    pub(crate) async fn read_or_defer(
+        &self,
+        request: &ReadRequest,
+        pool: &BlockingPool,
+        deferring: Option<&Arc<Self>>,
+    ) -> Result<ReadResult, ReadError> {
+        let mut may_prepare = true;
         loop {
-            let ((mut result, read), aborted_version) = {
+            let (mut result, read, aborted_version, unprepared) = {
                 let state = self.lock();
                 let aborted_version = match request.isolation {
                     IsolationLevel::ReadUncommitted => None,
                     IsolationLevel::ReadCommitted => state.log.aborted_version(request.from),
                 };
-                (self.prepare_read(&state, request)?, aborted_version)
+                let (mut result, read) = self.prepare_read(&state, request)?;
+                let mut unprepared = None;
+                if let (Some(this), Some(PreparedRead::File(file))) = (deferring, read.as_ref().map(|it| &it.prepared))
+                {
+                    match state.log.defer(file, &self.shared.pieces) {
+                        Deferral::Planned(read) => {
+                            if aborted_version.is_some() {
+                                result.aborted = state.log.aborted_transactions(request.from, read.end_offset());
+                            }
+                            let (partition, pool) = (Arc::downgrade(this), pool.clone());
+                            result.has_more = read.has_more();
+                            let read = Some(read);
+                            result.deferred = Some(DeferredRecords { partition, read, pool });
+                            return Ok(result);
+                        }
+                        Deferral::Unprepared if may_prepare => unprepared = Some(Box::new(file.clone())),
+                        Deferral::Unprepared | Deferral::Unsuitable => {}
+                    }
+                }
+                (result, read, aborted_version, unprepared)
             };
+            if let Some(file) = unprepared {
+                // The ordinary read reports a failure.
+                let _ = pool.run(move || file.prepare_deferral()).await;
+                self.note_file_read();
+                may_prepare = false;
+                continue;
+            }
             let end = read.as_ref().map(|read| read.wanted.up_to);
             let Some(outcome) = self.run_read(read, pool).await? else {
                 return Ok(result);
@@ -290,19 +317,6 @@ impl Partition {
         };
         let nearest = redirects.nearest_replica(leader, &view, request.from, &is_near, now)?;
         Some((nearest, ReadResult::empty(&view)))
-    }
-
-    /// Wakes `waiter` when the high watermark advances or the role changes.
-    pub fn wake_on_change(&self, waiter: &ReadWaiter) {
-        add_reader(&mut self.lock().readers, &waiter.0);
-    }
-
-    /// Wakes the waiters of [`Self::wake_on_change`], because records have arrived from the bucket.
-    pub fn wake_readers(&self) {
-        let readers = std::mem::take(&mut self.lock().readers);
-        for reader in readers.iter().filter_map(std::sync::Weak::upgrade) {
-            reader.notify_one();
-        }
     }
 
     /// The end offset of a leader epoch, for OffsetForLeaderEpoch. `None` if this log has no end offset for the epoch.

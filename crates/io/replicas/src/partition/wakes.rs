@@ -1,11 +1,12 @@
 //! The waiting requests and replication streams to wake after a partition's lock is released.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 use types::{ErrorCode, FollowId};
 
 use super::push_stream::PushStream;
+use super::watch::Registration;
 
 /// Outcome of a wait for the high watermark.
 type WaitResult = Result<(), ErrorCode>;
@@ -24,7 +25,7 @@ pub(crate) struct Wakes {
     /// Produce requests that fail because this broker is no longer the leader, or has skipped uncommitted records.
     pub(crate) ended: Vec<Waiter>,
     /// Fetch requests that wait for records.
-    pub(crate) readers: Vec<Weak<Notify>>,
+    pub(crate) readers: Vec<Registration>,
     /// Replication streams that have new records to send to a follower.
     pub(crate) streams: Vec<(Arc<dyn PushStream>, FollowId)>,
     /// Replication streams that have only a new high watermark or log start offset to send to a follower.
@@ -48,11 +49,7 @@ impl Wakes {
         for waiter in self.ended {
             let _ = waiter.send(Err(ErrorCode::NotLeaderOrFollower));
         }
-        for reader in self.readers {
-            if let Some(reader) = reader.upgrade() {
-                reader.notify_one();
-            }
-        }
+        self.readers.into_iter().for_each(Registration::wake);
         self.proposal
     }
 
@@ -64,36 +61,5 @@ impl Wakes {
         self.streams.extend(other.streams);
         self.marks.extend(other.marks);
         self.proposal |= other.proposal;
-    }
-}
-
-/// Adds a fetch request that waits. The entries of finished requests would accumulate on an idle partition, so a full
-/// list drops them. It is then at most half full, which keeps the average cost of a call constant.
-pub(super) fn add_reader(readers: &mut Vec<Weak<Notify>>, reader: &Arc<Notify>) {
-    if readers.len() == readers.capacity() {
-        readers.retain(|reader| reader.strong_count() > 0);
-        readers.shrink_to(4 * (readers.len() + 1));
-        readers.reserve(readers.len());
-    }
-    readers.push(Arc::downgrade(reader));
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn finished_readers_are_dropped_in_few_sweeps() {
-        let (waiting, mut readers, mut sweeps) = (Arc::new(Notify::new()), Vec::new(), 0);
-        for _ in 0..1_023 {
-            add_reader(&mut readers, &waiting);
-        }
-        for _ in 0..10_000 {
-            let before = readers.len();
-            add_reader(&mut readers, &Arc::default());
-            sweeps += usize::from(readers.len() <= before);
-        }
-        assert!((2..=11).contains(&sweeps), "{sweeps} sweeps");
-        assert_eq!(Arc::weak_count(&waiting), 1_023);
     }
 }

@@ -204,9 +204,13 @@ impl Partition {
             written
         };
         // A few writers block their runtime thread, because `block_in_place` costs more than an ordinary write (WRITER-3).
-        let in_place = self.shared.writing.fetch_add(1, Ordering::AcqRel) < *REACTOR_WRITES && !health.is_slow();
-        let written = gate.occupy(|| if in_place { write() } else { handed_over(write) });
-        self.shared.writing.fetch_sub(1, Ordering::AcqRel);
+        let written = if !health.is_slow()
+            && let Some(_slot) = self.shared.write_slots.try_take()
+        {
+            write()
+        } else {
+            gate.occupy(|| handed_over(write))
+        };
         gate.check_backlog(&health);
         written
     }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use crossbeam_utils::CachePadded;
 use journal::{FileNumber, Head, Ledger, Limits, Salt};
 use parking_lot::Mutex;
 use types::TopicIdPartition;
@@ -28,7 +29,7 @@ pub struct Journal {
     pub(super) salt: Salt,
     pub(super) is_enabled: AtomicBool,
     /// The size of the batches that wait in all tails.
-    pub(super) waiting_bytes: AtomicUsize,
+    pub(super) waiting_bytes: CachePadded<AtomicUsize>,
     pub(super) ledger: Mutex<Ledger>,
     /// Held during a commit.
     pub(super) writer: Mutex<Option<commit::OpenFile>>,
@@ -62,7 +63,7 @@ impl Journal {
             limits,
             salt: Salt(salt),
             is_enabled: AtomicBool::new(false),
-            waiting_bytes: AtomicUsize::new(0),
+            waiting_bytes: CachePadded::default(),
             ledger: Mutex::new(Ledger::new(Limits::DISK, Head::default(), FileNumber(0))),
             writer: Mutex::default(),
             stored: Mutex::default(),

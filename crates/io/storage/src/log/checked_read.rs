@@ -3,10 +3,14 @@
 //! A read first checks the bytes that it has read anyway. If its first batch is in doubt, a `CheckedScan` decides
 //! whether the requested offset is damaged.
 
-use records::BatchHeader;
+use std::io;
+
+use records::{BATCH_HEADER_BYTES, BatchHeader};
 use types::Offset;
 
-use crate::log_error::LogError;
+use crate::file_names::INDEX;
+use crate::log::FileRead;
+use crate::log_error::{LogError, StorageContext};
 use crate::segment::batch_rules::BatchRules;
 use crate::segment::gap_check::Gaps;
 use crate::segment::scan::CRC_COVERS_FROM;
@@ -29,6 +33,56 @@ pub(super) struct ReadBytes<'a> {
     pub(super) previous_end: Option<Offset>,
     /// Whether the buffer ends where the segment ends.
     pub(super) ends_segment: bool,
+}
+
+impl FileRead {
+    /// Reads at most `max_bytes` of batches at `position`, and the next header. `None` if the first batch is in doubt.
+    pub(super) fn read_checked(
+        &self,
+        position: u64,
+        max_bytes: usize,
+        previous_end: Option<Offset>,
+        rules: &BatchRules,
+    ) -> Result<Option<(Vec<u8>, ValidBatches)>, LogError> {
+        let left = usize::try_from(self.size_bytes.saturating_sub(position)).unwrap_or(usize::MAX);
+        let length = max_bytes.saturating_add(BATCH_HEADER_BYTES).min(left);
+        let buffer = match self.read_bytes(length, position) {
+            Ok(buffer) => buffer,
+            Err(error) => return Err(error).during("read", &self.path()),
+        };
+        let read = ReadBytes {
+            buffer: &buffer,
+            max_bytes,
+            up_to: self.request.up_to.min(rules.epochs_end),
+            previous_end,
+            ends_segment: buffer.len() == left,
+        };
+        let mut gap_check = None;
+        let admits = |within: u64, header: &BatchHeader, gaps| {
+            if self.cached_only {
+                return Err(io::Error::from(io::ErrorKind::WouldBlock))
+                    .during("open", &self.files.path(self.segment, INDEX));
+            }
+            let check = gap_check.get_or_insert_with(|| rules.gap_check.clone());
+            check
+                .as_mut()
+                .map_or(Ok(true), |check| check.admits(position + within, header, gaps))
+        };
+        Ok(read.valid_batches(rules, admits)?.map(|valid| (buffer, valid)))
+    }
+
+    fn read_bytes(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
+        if self.cached_only {
+            let bytes = self.file.read_cached_at(length, position)?;
+            return (bytes.len() == length)
+                .then_some(bytes)
+                .ok_or_else(|| io::ErrorKind::WouldBlock.into());
+        }
+        let mut bytes = vec![0; length];
+        let read = self.file.read_at(&mut bytes, position)?;
+        bytes.truncate(read);
+        Ok(bytes)
+    }
 }
 
 impl ReadBytes<'_> {

@@ -231,11 +231,18 @@ impl Log {
         self.tail.release_below(offset);
     }
 
+    /// Drops the pieces that are kept for readers which haven't read since the previous call.
+    pub fn release_unread(&self) {
+        self.reads.sweep();
+    }
+
     /// Frees what an idle partition doesn't need: cached batches, cached read positions, and open files that are
-    /// synced.
+    /// synced. Deferred reads keep their cache until they have paused since the previous call.
     pub fn release_idle(&mut self) {
         self.tail.clear(self.log_end_offset);
-        self.reads.clear();
+        if !self.reads.sweep() {
+            self.reads.clear();
+        }
         self.close_synced_file();
     }
 
@@ -243,7 +250,7 @@ impl Log {
     #[must_use]
     pub fn has_upkeep(&self) -> bool {
         self.segments.active().opened_file().is_some()
-            || self.reads.has_file()
+            || self.reads.has_upkeep()
             || self.files.suspects().any()
             || self.has_segments_below_start()
     }

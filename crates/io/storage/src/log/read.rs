@@ -7,21 +7,20 @@
 //! - READ-4: a read returns no damaged batch, and skips none. It ends before the damage, or fails if the damage comes
 //!   first (promise HEAL).
 //!
-//! READ-3, about cached file positions, is described in `read_cache`.
+//! READ-3, about cached file positions, is described in `read_cache`. Large reads for consumers go through `deferred_read`.
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use records::{BATCH_HEADER_BYTES, BatchHeader};
+use records::BatchHeader;
 use types::Offset;
 
 use crate::file_names::{INDEX, LOG};
 use crate::file_system::File;
 use crate::log::Log;
 use crate::log::cached_file::CachedFile;
-use crate::log::checked_read::ReadBytes;
 use crate::log::lazy_file::LazyFile;
 use crate::log::read_cache::ReadCache;
 use crate::log::read_only_file::ReadOnlyFile;
@@ -70,21 +69,23 @@ impl PreparedRead {
 /// A read from one segment file.
 #[derive(Debug, Clone)]
 pub struct FileRead {
-    files: LogFiles,
-    cache: ReadCache,
-    file: Arc<dyn File>,
-    segment: Offset,
-    size_bytes: u64,
+    pub(super) files: LogFiles,
+    pub(super) cache: ReadCache,
+    pub(super) file: Arc<dyn File>,
+    /// False if the first read opens the file.
+    pub(super) is_open: bool,
+    pub(super) segment: Offset,
+    pub(super) size_bytes: u64,
     /// The offset index entry at which the read starts, if that entry isn't in the index file yet. The active segment
     /// keeps its newest entries in memory.
     known: Option<OffsetEntry>,
     /// Number of valid entries in the index file. `None` means all, as in a closed segment.
-    index_entries: Option<u64>,
-    next_segment: Option<Offset>,
-    rules: BatchRules,
-    request: ReadRequest,
+    pub(super) index_entries: Option<u64>,
+    pub(super) next_segment: Option<Offset>,
+    pub(super) rules: BatchRules,
+    pub(super) request: ReadRequest,
     /// Whether to read only from the page cache, without waiting for the disk.
-    cached_only: bool,
+    pub(super) cached_only: bool,
 }
 
 impl FileRead {
@@ -214,6 +215,7 @@ impl FileRead {
             files: files.clone(),
             cache: ReadCache::default(),
             file: files.open_log(segment)?,
+            is_open: true,
             segment,
             size_bytes,
             known,
@@ -233,7 +235,7 @@ impl FileRead {
         self.next_segment
     }
 
-    fn path(&self) -> PathBuf {
+    pub(super) fn path(&self) -> PathBuf {
         self.files.path(self.segment, LOG)
     }
 
@@ -294,16 +296,6 @@ impl FileRead {
         Ok(entry)
     }
 
-    fn read_bytes(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
-        if self.cached_only {
-            return self.file.read_cached_at(length, position);
-        }
-        let mut bytes = vec![0; length];
-        let read = self.file.read_at(&mut bytes, position)?;
-        bytes.truncate(read);
-        Ok(bytes)
-    }
-
     /// Reads the valid batches from `first` on. Returns `None` if `first` itself is in doubt.
     fn read_from(
         &self,
@@ -318,31 +310,11 @@ impl FileRead {
             outcome.withheld_bytes = first_bytes;
             return Ok(Some(outcome));
         }
-        let left = usize::try_from(self.size_bytes.saturating_sub(first.position)).unwrap_or(usize::MAX);
         let max_bytes = request.max_bytes.max(first_bytes);
-        let length = max_bytes.saturating_add(BATCH_HEADER_BYTES).min(left);
-        let mut buffer = self.read_bytes(length, first.position).during("read", &self.path())?;
-        let read = ReadBytes {
-            buffer: &buffer,
-            max_bytes,
-            up_to: request.up_to.min(rules.epochs_end),
-            previous_end,
-            ends_segment: buffer.len() == left,
-        };
-        let mut gap_check = None;
-        let admits = |position: u64, header: &BatchHeader, gaps| {
-            if self.cached_only {
-                return Err(io::Error::from(io::ErrorKind::WouldBlock))
-                    .during("open", &self.files.path(self.segment, INDEX));
-            }
-            let check = gap_check.get_or_insert_with(|| rules.gap_check.clone());
-            check
-                .as_mut()
-                .map_or(Ok(true), |check| check.admits(first.position + position, header, gaps))
-        };
-        let Some(valid) = read.valid_batches(rules, admits)? else {
+        let Some((mut buffer, valid)) = self.read_checked(first.position, max_bytes, previous_end, rules)? else {
             return Ok(None);
         };
+        let length = buffer.capacity();
         let next = buffer
             .get(valid.size_bytes..)
             .and_then(|rest| BatchHeader::parse(rest).ok());
@@ -442,7 +414,7 @@ impl Log {
             Some((segment, _)) => (segment.base_offset, segment.size_bytes, segment.unsynced.as_ref()),
             None => (active.base_offset, active.size_bytes, active.opened_file()),
         };
-        let file = file.map_or_else(|| self.unopened_file(segment), Arc::clone);
+        let opened = file.cloned().or_else(|| self.reads.file(segment));
         let (known, index_entries) = match closed {
             Some(_) => (None, None),
             None => (
@@ -453,7 +425,8 @@ impl Log {
         FileRead {
             files: self.files.clone(),
             cache: self.reads.clone(),
-            file,
+            is_open: opened.is_some(),
+            file: opened.unwrap_or_else(|| self.unopened_file(segment)),
             segment,
             size_bytes,
             known,
@@ -465,13 +438,10 @@ impl Log {
         }
     }
 
-    /// Returns a segment's cached file, or a handle that opens the file at its first read. So preparing the read
-    /// doesn't wait for the disk (READ-2).
+    /// Returns a handle that opens the file at its first read. So preparing the read doesn't wait for the disk (READ-2).
     fn unopened_file(&self, segment: Offset) -> Arc<dyn File> {
-        self.reads.file(segment).unwrap_or_else(|| {
-            let (files, cache) = (self.files.clone(), self.reads.clone());
-            let flushes = Arc::clone(self.durability.flushes());
-            Arc::new(ReadOnlyFile(LazyFile::new(files, segment, cache, flushes)))
-        })
+        let (files, cache) = (self.files.clone(), self.reads.clone());
+        let flushes = Arc::clone(self.durability.flushes());
+        Arc::new(ReadOnlyFile(LazyFile::new(files, segment, cache, flushes)))
     }
 }

@@ -285,7 +285,7 @@ pub(crate) fn lookup_file<E: IndexEntry>(
 }
 
 /// Counts the leading entries of an index file for which `is_before` holds. Also returns the last of them.
-pub(super) fn search<E: IndexEntry>(
+pub(crate) fn search<E: IndexEntry>(
     file: &dyn File,
     entries: u64,
     is_before: impl Fn(E) -> bool,

@@ -34,6 +34,8 @@ pub enum MemoryShare {
     SendBuffers,
     /// The newest batches of all logs.
     Tails,
+    /// The checked pieces of segments that further consumers are about to read.
+    SharedPieces,
     /// The partitions of all fetch sessions.
     FetchSessions,
     /// The decompression of batches.
@@ -90,7 +92,10 @@ impl MemoryConfig {
         match share {
             MemoryShare::Responses => part(8, 2048),
             MemoryShare::ProduceRequests | MemoryShare::Entries => part(16, 1024),
-            MemoryShare::OtherRequests | MemoryShare::FetchSessions | MemoryShare::Mirrors => part(64, 256),
+            MemoryShare::OtherRequests
+            | MemoryShare::FetchSessions
+            | MemoryShare::Mirrors
+            | MemoryShare::SharedPieces => part(64, 256),
             MemoryShare::ReceiveBuffers => part(16, 2048),
             MemoryShare::SendBuffers => part(32, 1024),
             MemoryShare::Tails => part(32, 64),

@@ -14,6 +14,7 @@ use wire::FetchResponse;
 use wire::messages::FetchRequest;
 
 use super::fetch_reader::{Answers, Limits, Reader, Round};
+use super::fetch_session::Outlook;
 use super::fetch_session_cache::{FetchTarget, NO_SESSION, PartitionRequest, SessionRequest};
 use super::list_offsets::known_epoch;
 use super::{departure_notice, fetch_response};
@@ -64,11 +65,13 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let limits = Limits::new(&body, most.min(broker.config.network.fetch_max_bytes as usize));
     let isolation = IsolationLevel::from_wire(body.isolation_level);
     let rack = body.rack_id.clone();
-    let context = match broker
-        .apis
-        .fetch_sessions
-        .begin(session_request(body, version, &request.client.principal.name), arrived)
-    {
+    let outlook = Outlook {
+        connection: request.client.id,
+        metadata: broker.shared.image.load().offset(),
+        isolation,
+    };
+    let asked = session_request(body, version, &request.client, outlook);
+    let mut context = match broker.apis.fetch_sessions.begin(asked, arrived) {
         Ok(context) => context,
         Err(error) => return without_records(error, NO_SESSION, 0),
     };
@@ -88,8 +91,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         mut answers,
         room,
         left_out,
+        mut deferred,
         ..
-    } = reader.read_or_wait(&context.partitions, arrived).await;
+    } = reader.read_or_wait(&mut context, arrived).await;
     let read: usize = answers.iter().map(|(_, answer)| answer.records_bytes()).sum();
     let image = broker.shared.image.load();
     let now = broker.shared.steady.now();
@@ -116,6 +120,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .finish(context, &mut answers, &mut new_id, Instant::now());
     let bytes: usize = answers.iter().map(|(_, answer)| answer.records_bytes()).sum();
     broker.metrics.fetched_bytes.inc_by(bytes as u64);
+    let places = answers.iter().filter_map(|(_, answer)| answer.deferred);
+    let deferred = places.filter_map(|place| deferred.get_mut(place.number as usize)?.take());
+    *request.client.deferred.lock() = deferred.collect();
     let mut response = fetch_response::response(
         &image,
         &request.client.listener,
@@ -179,7 +186,12 @@ fn is_replica(body: &FetchRequest, version: i16) -> bool {
     replica.0 >= 0
 }
 
-fn session_request(body: FetchRequest, version: i16, user: &str) -> SessionRequest<'_> {
+fn session_request(
+    body: FetchRequest,
+    version: i16,
+    client: &ClientConnection,
+    outlook: Outlook,
+) -> SessionRequest<'_> {
     let by_ids = version >= TOPIC_IDS_SINCE;
     let target = |name: &TopicName, id: TopicId, partition: i32| FetchTarget {
         name: name.clone(),
@@ -219,7 +231,9 @@ fn session_request(body: FetchRequest, version: i16, user: &str) -> SessionReque
         (NO_SESSION, -1)
     };
     SessionRequest {
-        user,
+        user: &client.principal.name,
+        recent: &client.recent_session,
+        outlook,
         id,
         epoch,
         by_ids,

@@ -1,15 +1,17 @@
 //! Reads the partitions of one Fetch, within its limits and the memory for responses, and waits for `fetch.min.bytes`.
 //!
 //! FETCH-API-1: a waiting fetch doesn't poll. It wakes when one of its partitions changes or its deadline passes. It
-//! registers for changes before it reads, so that it can't miss an append.
+//! registers for changes before it reads, so that it can't miss an append. It then reads only the partitions that have changed.
 //! FETCH-API-2: the first partition with records returns at least one batch, even above the limits. Otherwise a
 //! consumer could never pass a large batch.
 //! FETCH-API-3: memory is reserved before records are read. A fetch takes what the pool offers, and waits only for the
-//! memory of its first batch. A waiting fetch holds no records.
+//! memory of its first batch. A waiting fetch holds no records. Deferred records keep the memory of one piece.
 //! FETCH-API-4: if memory cuts a response short, the connection's next fetch begins with the first partition that was left
 //! out. So all partitions make progress, also if the client always names them in the same order.
 //! FETCH-API-5: a fetch waits for `fetch.min.bytes` only at the end of all its partitions. A consumer that is behind never waits.
 //! FETCH-API-6: a fetch ends its wait early if other fetches need the memory of its elements. So idle consumers don't hold up busy ones.
+//! FETCH-API-7: a deferred read that leaves records behind uses up its whole limit, although it ends with a piece. Otherwise the next
+//! partition would get the small rest, and lose its turn for that.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,16 +19,18 @@ use std::time::Duration;
 use access::{Operation, Resource};
 use partition::IsolationLevel;
 use replicas::{
-    KafkaError, LogReadError, MemoryPool, Partition, ReadRequest, ReadResult, ReadWaiter, Reservation, awaits_download,
+    DeferredRecords, KafkaError, LogReadError, MemoryPool, Partition, ReadRequest, ReadResult, Reservation,
+    awaits_download,
 };
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-use types::{ErrorCode, PartitionIndex};
-use wire::FetchPartition;
+use tokio::time::{Instant, sleep, sleep_until};
+use types::{ErrorCode, Offset, PartitionIndex};
 use wire::messages::FetchRequest;
+use wire::{FetchDeferred, FetchPartition};
 
 use super::fetch::WAIT_MAX;
 use super::fetch_response;
-use super::fetch_session_cache::{FetchTarget, PartitionRequest};
+use super::fetch_session::{Asked, Quiet};
+use super::fetch_session_cache::{FetchContext, FetchTarget};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::timeout;
 use crate::clients::{ClientConnection, Notice};
@@ -64,11 +68,15 @@ pub(super) struct Round {
     pub(super) answers: Answers,
     /// The memory of the records.
     pub(super) room: Reservation,
+    /// By the numbers in `answers`.
+    pub(super) deferred: Vec<Option<DeferredRecords>>,
     /// Set if memory has cut the response short (FETCH-API-4).
     pub(super) left_out: Option<FetchTarget>,
     /// The size of the batch that didn't fit into the latest read, or 0.
     withheld_bytes: usize,
     bytes: usize,
+    /// What deferred reads have left of their limits (FETCH-API-7).
+    unused_bytes: usize,
     /// Whether a partition has more records than the response takes, or has them in the bucket (FETCH-API-5).
     is_behind: bool,
     /// Whether records are on their way from the bucket.
@@ -81,6 +89,18 @@ impl Round {
     fn awaits_bucket(&self) -> bool {
         self.is_downloading && self.bytes == 0
     }
+
+    /// The memory of the records while they are sent.
+    fn memory_bytes(&self) -> usize {
+        let deferred = || self.deferred.iter().flatten();
+        let piece = deferred().map(DeferredRecords::memory_bytes).max().unwrap_or(0);
+        self.bytes - deferred().map(DeferredRecords::size_bytes).sum::<usize>() + piece
+    }
+}
+
+/// Whether the client must act on the answer.
+fn is_urgent(answer: &FetchPartition) -> bool {
+    answer.error != ErrorCode::None || answer.diverging_epoch.is_some() || answer.preferred_read_replica.is_some()
 }
 
 /// Reads the records of the partitions in one Fetch request.
@@ -100,52 +120,43 @@ pub(super) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    pub(super) async fn read_or_wait(&self, partitions: &[(FetchTarget, PartitionRequest)], arrived: Instant) -> Round {
-        let round = self.read(partitions).await;
-        if self.is_enough(&round) || Instant::now() >= arrived + self.max_wait(&round) {
-            return round;
-        }
-        drop(round);
+    pub(super) async fn read_or_wait(&self, context: &mut FetchContext, arrived: Instant) -> Round {
+        // The `SessionLease` expires when the controller may have fenced this broker. The broker then stops
+        // serving follower reads, and the client returns to the leader.
         let lease = &self.broker.shared.lease;
         loop {
-            // Each iteration registers a new waiter with all partitions. A change in any partition wakes the waiter.
-            // The partitions remove old waiters later.
-            let waiter = ReadWaiter::default();
-            let mut follows = false;
-            for (target, _) in partitions {
-                if let Ok(partition) = self.find(target) {
-                    partition.wake_on_change(&waiter);
-                    follows |= partition.leader_epoch().is_none();
-                }
+            let has_lease = !lease.is_over();
+            if context.follows && !has_lease {
+                context.add_changed(true);
             }
-            let round = self.read(partitions).await;
-            if self.is_enough(&round) {
+            let round = self.read(context).await;
+            let deadline = arrived + self.max_wait(&round);
+            if self.is_enough(&round) || Instant::now() >= deadline {
                 return round;
             }
-            let deadline = arrived + self.max_wait(&round);
-            let empty = (round.bytes == 0).then_some(round);
+            let empty = Some(round).filter(|round| round.bytes == 0);
             let has_changed = async {
                 if empty.is_none() {
                     // Each look reads all records again. With growing pauses, they add up to a few times the response.
                     sleep((arrived.elapsed() / 4).min(PAUSE_MAX)).await;
                 }
-                waiter.woken().await;
+                context.waiter.woken().await;
             };
             let reads_again = async {
                 tokio::select! {
                     () = has_changed => true,
-                    // The `SessionLease` expires when the controller may have fenced this broker. The broker then stops
-                    // serving follower reads, and the client returns to the leader.
-                    () = lease.over(), if follows => true,
+                    () = lease.over(), if context.follows && has_lease => true,
                     () = self.broker.departures.due(self.client, Notice::Fetch) => false,
                     () = self.is_in_the_way(arrived), if self.holds_entries => false,
                 }
             };
-            if timeout_at(deadline, reads_again).await != Ok(true) {
-                return match empty {
-                    Some(round) => round,
-                    None => self.read(partitions).await,
-                };
+            let is_last = self.client.timer.timeout_at(deadline, reads_again).await != Some(true);
+            if let Some(round) = empty.filter(|_| is_last) {
+                return round;
+            }
+            context.add_changed(false);
+            if is_last {
+                return self.read(context).await;
             }
         }
     }
@@ -167,38 +178,54 @@ impl Reader<'_> {
     /// Whether to respond without waiting further. As in Kafka, returns true if `min_bytes` is reached or no partition
     /// was requested. An error, a diverging epoch or a preferred read replica also ends the wait.
     fn is_enough(&self, round: &Round) -> bool {
-        let urgent = |answer: &FetchPartition| {
-            answer.error != ErrorCode::None
-                || answer.diverging_epoch.is_some()
-                || answer.preferred_read_replica.is_some()
-        };
         round.answers.is_empty()
             || round.left_out.is_some()
             || round.is_behind
             || (round.bytes >= self.limits.min_bytes && !round.awaits_bucket())
-            || round.answers.iter().filter(|(_, answer)| urgent(answer)).count() > round.bucket_failures
+            || round.answers.iter().filter(|(_, answer)| is_urgent(answer)).count() > round.bucket_failures
     }
 
-    async fn read(&self, partitions: &[(FetchTarget, PartitionRequest)]) -> Round {
-        let pool = &self.broker.shared.budgets.responses;
-        let asked: usize = partitions.iter().map(|(_, wanted)| wanted.max_bytes).sum();
+    async fn read(&self, context: &mut FetchContext) -> Round {
+        let (pool, partitions) = (&self.broker.shared.budgets.responses, &mut context.partitions);
+        for asked in partitions.iter_mut() {
+            asked.quiet.take_if(|_| !asked.watch.is_registered());
+        }
+        let unread = partitions.iter().filter(|asked| asked.quiet.is_none());
+        let asked: usize = unread.map(|asked| asked.wanted.max_bytes).sum();
         let mut round = Round {
             answers: Vec::with_capacity(partitions.len()),
             room: pool.offer(asked.min(self.limits.max_bytes)),
+            deferred: Vec::new(),
             left_out: None,
             withheld_bytes: 0,
             bytes: 0,
+            unused_bytes: 0,
             is_behind: false,
             is_downloading: false,
             bucket_failures: 0,
         };
-        let position = |left_out: &FetchTarget| partitions.iter().position(|(target, _)| target == left_out);
+        let position = |left_out: &FetchTarget| partitions.iter().position(|asked| asked.target == *left_out);
         let first = self.client.left_out.lock().as_ref().and_then(position).unwrap_or(0);
-        let (later, sooner) = partitions.split_at(first);
-        let mut passed_over = None;
-        for (target, wanted) in sooner.iter().chain(later) {
-            let permitted = wanted.max_bytes.min(self.limits.max_bytes.saturating_sub(round.bytes));
-            let spare = round.room.bytes().saturating_sub(round.bytes);
+        let (mut passed_over, count) = (None, partitions.len());
+        for at in (first..count).chain(0..first) {
+            let Some(Asked {
+                target,
+                wanted,
+                watch,
+                quiet,
+            }) = partitions.get_mut(at)
+            else {
+                continue;
+            };
+            if let Some(quiet) = quiet {
+                round
+                    .answers
+                    .push((target.clone(), self.quiet_answer(target.partition, *quiet)));
+                continue;
+            }
+            let spent = round.bytes + round.unused_bytes;
+            let permitted = wanted.max_bytes.min(self.limits.max_bytes.saturating_sub(spent));
+            let spare = round.room.bytes().saturating_sub(spent);
             let is_full = round.left_out.is_some() || (permitted == 0 && round.bytes > 0);
             let request = ReadRequest {
                 from: wanted.from,
@@ -211,29 +238,57 @@ impl Reader<'_> {
                 isolation: self.isolation,
             };
             let answer = match self.find(target) {
-                Ok(partition) => self.read_one(&partition, &request, &mut round).await,
+                Ok(partition) => {
+                    context.follows |= partition.watch(watch);
+                    self.read_one(&partition, &request, &mut round).await
+                }
                 Err(error) => FetchPartition {
                     aborted_transactions: Some(Vec::new()),
                     ..FetchPartition::of_error(target.partition, error)
                 },
             };
             round.bytes += answer.records_bytes();
+            *quiet = self.quiet_of(&answer, wanted.from);
+            let is_empty = answer.records_bytes() == 0;
+            round.answers.push((target.clone(), answer));
             if std::mem::take(&mut round.withheld_bytes) > 0 {
-                passed_over = passed_over.or(answer.records.is_empty().then_some(target));
+                passed_over = passed_over.or(is_empty.then_some(at));
                 if spare < permitted || round.bytes == 0 {
-                    let next = partitions.get((first + round.answers.len() + 1) % partitions.len());
-                    round.left_out = passed_over.or(next.map(|(next, _)| next)).cloned();
+                    let next = partitions.get(passed_over.unwrap_or((at + 1) % count));
+                    round.left_out = next.map(|next| next.target.clone());
                     pool.note_cut();
                 }
             }
-            round.answers.push((target.clone(), answer));
         }
         round.answers.rotate_right(first);
-        round.room.shrink(round.bytes);
+        round.room.shrink(round.memory_bytes());
         round
     }
 
-    async fn read_one(&self, partition: &Partition, request: &ReadRequest, round: &mut Round) -> FetchPartition {
+    /// The offsets of an answer that only a change of its partition can change.
+    fn quiet_of(&self, answer: &FetchPartition, from: Offset) -> Option<Quiet> {
+        let end = match self.isolation {
+            IsolationLevel::ReadUncommitted => answer.high_watermark,
+            IsolationLevel::ReadCommitted => answer.last_stable_offset,
+        };
+        (from >= end && !is_urgent(answer)).then_some(Quiet {
+            high_watermark: answer.high_watermark,
+            last_stable_offset: answer.last_stable_offset,
+            log_start_offset: answer.log_start_offset,
+        })
+    }
+
+    fn quiet_answer(&self, index: PartitionIndex, quiet: Quiet) -> FetchPartition {
+        let read = ReadResult {
+            high_watermark: quiet.high_watermark,
+            last_stable_offset: quiet.last_stable_offset,
+            log_start_offset: quiet.log_start_offset,
+            ..ReadResult::default()
+        };
+        self.answer(index, read)
+    }
+
+    async fn read_one(&self, partition: &Arc<Partition>, request: &ReadRequest, round: &mut Round) -> FetchPartition {
         let index = partition.id().partition;
         let nearer = self
             .rack
@@ -246,11 +301,26 @@ impl Reader<'_> {
             };
         }
         match self.read_with_room(partition, *request, round).await {
-            Ok(read) => {
+            Ok(mut read) => {
                 round.withheld_bytes = read.withheld_bytes;
                 round.is_downloading |= awaits_download(&read);
                 round.is_behind |= read.has_more || (read.remote.is_some() && !read.records.is_empty());
-                self.answer(index, read)
+                let deferred = read.deferred.take().map(|records| {
+                    // A response has less than 2 GiB.
+                    let place = FetchDeferred {
+                        number: round.deferred.len() as u32,
+                        size_bytes: records.size_bytes() as u32,
+                    };
+                    if read.has_more {
+                        round.unused_bytes += request.max_bytes.saturating_sub(records.size_bytes());
+                    }
+                    round.deferred.push(Some(records));
+                    place
+                });
+                FetchPartition {
+                    deferred,
+                    ..self.answer(index, read)
+                }
             }
             Err(error) => {
                 round.bucket_failures += usize::from(matches!(
@@ -265,12 +335,12 @@ impl Reader<'_> {
     /// Reads a partition. For the first batch of the response, it reserves as much memory as that needs.
     async fn read_with_room(
         &self,
-        partition: &Partition,
+        partition: &Arc<Partition>,
         mut request: ReadRequest,
         round: &mut Round,
     ) -> Result<ReadResult, LogReadError> {
         loop {
-            let read = self.broker.reader.read(partition, &request).await?;
+            let read = self.broker.reader.read_or_defer(partition, &request).await?;
             if round.bytes > 0 || !read.records.is_empty() || read.withheld_bytes <= request.max_bytes {
                 return Ok(read);
             }

@@ -10,21 +10,23 @@
 //! SESSION-4: only the user that created a session can use it. Otherwise other users could see its topics, or close it.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use replicas::ReadWaiter;
 use tokio::time::Instant;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 use wire::FetchPartition;
 
-use super::fetch_session::FetchSession;
+use super::fetch_session::{Asked, FetchSession, Outlook};
 
 /// A session that was unused for this time may be evicted for any new session. A session older than this may be evicted
 /// for one with more partitions (Kafka's `min.incremental.fetch.session.eviction.ms`).
 const EVICTION_AGE: Duration = Duration::from_secs(120);
 /// The memory for one partition of a session.
-const PARTITION_BYTES: usize = 256;
+const PARTITION_BYTES: usize = 384;
 
 /// The session id of a client without a session.
 pub(crate) const NO_SESSION: i32 = 0;
@@ -54,9 +56,11 @@ pub(crate) struct PartitionRequest {
 }
 
 /// The session fields of a request.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(crate) struct SessionRequest<'a> {
     pub(crate) user: &'a str,
+    pub(crate) recent: &'a RecentSession,
+    pub(crate) outlook: Outlook,
     pub(crate) id: i32,
     pub(crate) epoch: i32,
     /// Whether the request identifies topics by id.
@@ -65,19 +69,62 @@ pub(crate) struct SessionRequest<'a> {
     pub(crate) forgotten: Vec<FetchTarget>,
 }
 
+/// The session that a connection has used last. With it, a fetch doesn't take the lock that all consumers share.
+#[derive(Debug, Default)]
+pub(crate) struct RecentSession(Mutex<Weak<Slot>>);
+
+#[derive(Debug)]
+struct Slot {
+    id: i32,
+    user: String,
+    is_removed: AtomicBool,
+    session: Mutex<FetchSession>,
+}
+
 /// The partitions that one Fetch reads, and whether its response is full, incremental or without a session.
 #[derive(Debug)]
 pub(crate) struct FetchContext {
-    pub(crate) partitions: Vec<(FetchTarget, PartitionRequest)>,
+    pub(crate) partitions: Vec<Asked>,
+    /// Woken by the watches of all partitions, also of those that only the session has.
+    pub(crate) waiter: ReadWaiter,
+    /// Whether this broker is a follower for one of them.
+    pub(crate) follows: bool,
     kind: Kind,
 }
 
 impl FetchContext {
+    fn of_all(named: Vec<(FetchTarget, PartitionRequest)>, kind: Kind) -> Self {
+        let waiter = ReadWaiter::default();
+        let partitions = named.into_iter().map(|(target, wanted)| Asked {
+            target,
+            wanted,
+            watch: waiter.watch(0),
+            quiet: None,
+        });
+        Self {
+            partitions: partitions.collect(),
+            waiter,
+            follows: false,
+            kind,
+        }
+    }
+
     /// The id of the existing session, or 0 if there is none.
     pub(crate) fn session_id(&self) -> i32 {
         match &self.kind {
-            Kind::Incremental { id, .. } => *id,
+            Kind::Incremental { slot, .. } => slot.id,
             Kind::Sessionless | Kind::Full { .. } => NO_SESSION,
+        }
+    }
+
+    /// Adds the session's partitions that have changed. With `all`, every partition is read again. A read must follow.
+    pub(crate) fn add_changed(&mut self, all: bool) {
+        if all {
+            self.partitions.iter_mut().for_each(|asked| asked.quiet = None);
+        }
+        match &self.kind {
+            Kind::Incremental { slot, .. } => self.partitions.extend(slot.session.lock().newly_due(all)),
+            Kind::Sessionless | Kind::Full { .. } => drop(self.waiter.take_changed()),
         }
     }
 }
@@ -92,8 +139,9 @@ enum Kind {
     },
     /// The response has only partitions with changes.
     Incremental {
-        id: i32,
-        session: Arc<Mutex<FetchSession>>,
+        slot: Arc<Slot>,
+        /// The session's epoch after the request.
+        epoch: i32,
     },
 }
 
@@ -116,8 +164,7 @@ struct Sessions {
 
 #[derive(Debug)]
 struct Entry {
-    user: String,
-    session: Arc<Mutex<FetchSession>>,
+    slot: Arc<Slot>,
     created: Instant,
     used: Instant,
     size: usize,
@@ -135,12 +182,12 @@ impl FetchSessionCache {
         }
     }
 
-    /// Changes the memory. A session that no longer fits ends with its next request.
+    /// Changes the memory. A session that no longer fits ends within a second of use.
     pub(crate) fn resize(&self, bytes: usize) {
         self.sessions.lock().partitions_max = bytes / PARTITION_BYTES;
     }
 
-    /// Determines which partitions a fetch reads. For an incremental request, these are all partitions of its session,
+    /// Determines which partitions a fetch reads. For an incremental request, these are the due partitions of its session,
     /// including those that the request omits.
     pub(crate) fn begin(&self, request: SessionRequest<'_>, now: Instant) -> Result<FetchContext, ErrorCode> {
         let own = self.own_session(&request);
@@ -156,52 +203,60 @@ impl FetchSessionCache {
                     user: request.user.to_owned(),
                 }
             };
-            return Ok(FetchContext {
-                partitions: request.named,
-                kind,
-            });
+            return Ok(FetchContext::of_all(request.named, kind));
         }
-        let shared = own.ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        let mut session = shared.lock();
+        let slot = own.ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let mut session = slot.session.lock();
         if session.epoch() != request.epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
         if session.by_ids() != request.by_ids {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
+        let size_before = session.len();
         session.update(request.named, &request.forgotten);
-        let partitions = session.partitions();
-        drop(session);
-        // All consumers share this lock, so the work for each partition is done without it.
-        let mut sessions = self.sessions.lock();
-        if partitions.is_empty() {
-            sessions.remove(request.id);
-            return Ok(FetchContext {
-                partitions,
-                kind: Kind::Sessionless,
-            });
-        }
-        if !sessions.touch(request.id, partitions.len(), now) {
-            sessions.remove(request.id);
-            return Err(ErrorCode::FetchSessionIdNotFound);
-        }
-        Ok(FetchContext {
-            partitions,
+        let (size, is_scan) = (session.len(), session.scan_if_due(request.outlook, now));
+        let context = FetchContext {
+            partitions: session.due(),
+            waiter: session.waiter.clone(),
+            follows: session.follows,
             kind: Kind::Incremental {
-                id: request.id,
-                session: shared,
+                slot: Arc::clone(&slot),
+                epoch: session.epoch(),
             },
-        })
+        };
+        drop(session);
+        if size == 0 {
+            self.sessions.lock().remove(request.id);
+            return Ok(FetchContext::of_all(Vec::new(), Kind::Sessionless));
+        }
+        // Scans are frequent enough for the time of last use.
+        if is_scan || size != size_before {
+            let mut sessions = self.sessions.lock();
+            if !sessions.touch(request.id, size, now) {
+                sessions.remove(request.id);
+                return Err(ErrorCode::FetchSessionIdNotFound);
+            }
+        }
+        Ok(context)
     }
 
     /// The session that the request names, if it belongs to the same user (SESSION-4).
-    fn own_session(&self, request: &SessionRequest<'_>) -> Option<Arc<Mutex<FetchSession>>> {
+    fn own_session(&self, request: &SessionRequest<'_>) -> Option<Arc<Slot>> {
         if request.id == NO_SESSION {
             return None;
         }
-        let sessions = self.sessions.lock();
-        let entry = sessions.by_id.get(&request.id)?;
-        (entry.user == request.user).then(|| Arc::clone(&entry.session))
+        let mut recent = request.recent.0.lock();
+        let is_named = |slot: &Arc<Slot>| slot.id == request.id && !slot.is_removed.load(Ordering::Relaxed);
+        let slot = match recent.upgrade().filter(is_named) {
+            Some(slot) => slot,
+            None => {
+                let slot = Arc::clone(&self.sessions.lock().by_id.get(&request.id)?.slot);
+                *recent = Arc::downgrade(&slot);
+                slot
+            }
+        };
+        (slot.user == request.user).then_some(slot)
     }
 
     /// Ends a fetch. Returns the session id for the response (0 for none), and removes unchanged partitions from
@@ -215,18 +270,23 @@ impl FetchSessionCache {
     ) -> i32 {
         match context.kind {
             Kind::Sessionless => NO_SESSION,
-            Kind::Incremental { id, session } => {
-                session.lock().keep_changed(answers);
-                id
+            Kind::Incremental { slot, epoch } => {
+                let mut session = slot.session.lock();
+                session.follows |= context.follows;
+                session.finish(epoch, &context.partitions, answers);
+                slot.id
             }
             Kind::Full { by_ids, user } => {
                 let size = answers.len();
-                let mut sessions = self.sessions.lock();
-                if size == 0 || !sessions.make_room(self.slots, size, now) {
+                if size == 0 || !self.sessions.lock().make_room(self.slots, size, now) {
                     return NO_SESSION;
                 }
-                let wanted = context.partitions;
-                let session = FetchSession::new(by_ids, wanted, answers);
+                // All consumers share the lock, so the work for each partition is done without it.
+                let session = FetchSession::new(by_ids, context.partitions, answers);
+                let mut sessions = self.sessions.lock();
+                if !sessions.make_room(self.slots, size, now) {
+                    return NO_SESSION;
+                }
                 sessions.insert(session, user, new_id, now)
             }
         }
@@ -241,6 +301,7 @@ impl FetchSessionCache {
 impl Sessions {
     fn remove(&mut self, id: i32) {
         if let Some(entry) = self.by_id.remove(&id) {
+            entry.slot.is_removed.store(true, Ordering::Relaxed);
             self.by_use.remove(&(entry.used, id));
             self.evictable.remove(&(entry.size, id));
             self.partitions = self.partitions.saturating_sub(entry.size);
@@ -298,8 +359,12 @@ impl Sessions {
         self.by_id.insert(
             id,
             Entry {
-                user,
-                session: Arc::new(Mutex::new(session)),
+                slot: Arc::new(Slot {
+                    id,
+                    user,
+                    is_removed: AtomicBool::new(false),
+                    session: Mutex::new(session),
+                }),
                 created: now,
                 used: now,
                 size,

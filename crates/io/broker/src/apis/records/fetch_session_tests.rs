@@ -1,6 +1,7 @@
 use bytes::Bytes;
 
 use super::*;
+use crate::apis::records::fetch_session::Quiet;
 
 fn target(partition: i32) -> FetchTarget {
     FetchTarget {
@@ -41,7 +42,16 @@ fn request(id: i32, epoch: i32) -> SessionRequest<'static> {
     SessionRequest {
         id,
         epoch,
-        ..SessionRequest::default()
+        user: "",
+        recent: Box::leak(Box::default()),
+        outlook: Outlook {
+            connection: 0,
+            metadata: types::MetadataOffset(0),
+            isolation: partition::IsolationLevel::ReadUncommitted,
+        },
+        by_ids: false,
+        named: Vec::new(),
+        forgotten: Vec::new(),
     }
 }
 
@@ -84,7 +94,7 @@ fn order(context: &FetchContext) -> Vec<i32> {
     context
         .partitions
         .iter()
-        .map(|(target, _)| target.partition.0)
+        .map(|asked| asked.target.partition.0)
         .collect()
 }
 
@@ -135,7 +145,8 @@ async fn partitions_are_added_changed_and_forgotten() {
         ..request(id, 1)
     };
     let context = fixture.cache.begin(change, fixture.now).unwrap();
-    assert_eq!(context.partitions, [(target(1), wanted(7)), (target(2), wanted(0))]);
+    let asked = Vec::from_iter(context.partitions.into_iter().map(|asked| (asked.target, asked.wanted)));
+    assert_eq!(asked, [(target(1), wanted(7)), (target(2), wanted(0))]);
     let forget_all = SessionRequest {
         forgotten: vec![target(1), target(2)],
         ..request(id, 2)
@@ -199,4 +210,52 @@ async fn a_full_cache_evicts_only_the_idle_and_the_smaller_that_is_not_young() {
         ErrorCode::FetchSessionIdNotFound
     );
     assert_eq!(fixture.cache.len(), 2);
+}
+
+#[tokio::test]
+async fn quiet_partitions_are_read_again_when_they_are_named_and_in_a_scan() {
+    let mut fixture = Fixture::new(10);
+    let id = fixture.open(4);
+    let mut epoch = 0;
+    let mut read = |fixture: &mut Fixture, change: fn(&mut SessionRequest<'_>)| {
+        epoch += 1;
+        let mut request = request(id, epoch);
+        change(&mut request);
+        let mut context = fixture.cache.begin(request, fixture.now).unwrap();
+        let read = order(&context);
+        for asked in &mut context.partitions {
+            asked.quiet = Some(Quiet {
+                high_watermark: Offset(0),
+                last_stable_offset: Offset(0),
+                log_start_offset: Offset(0),
+            });
+        }
+        fixture.finish(context, &mut read.iter().map(|index| answer(*index, 0, b"")).collect());
+        read
+    };
+    assert_eq!(read(&mut fixture, |_| {}), [0, 1, 2, 3]);
+    assert_eq!(read(&mut fixture, |_| {}), [0]);
+    assert_eq!(read(&mut fixture, |it| it.named = named([3, 2])), [2, 3]);
+    fixture.now += Duration::from_secs(1);
+    assert_eq!(read(&mut fixture, |_| {}), [0, 1, 2, 3]);
+    assert_eq!(read(&mut fixture, |it| it.outlook.metadata.0 = 1), [0, 1, 2, 3]);
+}
+
+#[tokio::test]
+async fn a_connection_that_knows_a_session_keeps_its_user_and_its_end() {
+    let mut fixture = Fixture::new(10);
+    let (id, recent) = (fixture.open(1), RecentSession::default());
+    let begin = |user, epoch| {
+        let recent = &recent;
+        let request = SessionRequest {
+            user,
+            recent,
+            ..request(id, epoch)
+        };
+        fixture.cache.begin(request, fixture.now)
+    };
+    let _waiting = begin("", 1).unwrap();
+    assert_eq!(begin("other", 2).unwrap_err(), ErrorCode::FetchSessionIdNotFound);
+    begin("", -1).unwrap();
+    assert_eq!(begin("", 2).unwrap_err(), ErrorCode::FetchSessionIdNotFound);
 }

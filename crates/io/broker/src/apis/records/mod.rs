@@ -10,11 +10,15 @@ mod departure_notice;
 pub(super) mod describe_producers;
 pub(super) mod fetch;
 #[cfg(test)]
+mod fetch_deferred_tests;
+#[cfg(test)]
 mod fetch_memory_tests;
 mod fetch_reader;
 mod fetch_response;
 mod fetch_session;
 pub(super) mod fetch_session_cache;
+#[cfg(test)]
+mod fetch_watch_tests;
 pub(super) mod list_offsets;
 pub(super) mod offset_for_leader_epoch;
 pub(super) mod produce;

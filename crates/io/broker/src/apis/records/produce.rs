@@ -134,7 +134,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     for topic in &mut topics {
         for part in &mut topic.partitions {
-            part.commit(&broker.replicas, arrived..deadline).await;
+            part.commit(&broker.replicas, &request.client.timer, arrived..deadline)
+                .await;
         }
     }
     let departed = if version >= CURRENT_LEADER_SINCE {

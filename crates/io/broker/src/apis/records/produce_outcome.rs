@@ -14,6 +14,7 @@ use super::produce_checks::{BatchCheck, Checked};
 use super::produce_failure::Failure;
 use super::produce_in_transaction::FirstBatch;
 use crate::apis::exchange::text;
+use crate::clients::SharedTimer;
 
 /// From this version on, the response lists the invalid records and their errors (KIP-467).
 pub(super) const RECORD_ERRORS_SINCE: i16 = 8;
@@ -92,7 +93,7 @@ impl ProducedPartition {
 
     /// Waits until the batch is committed, if the request has acks=all. On a stranded leader the wait times out early.
     /// That error tells the producer that the batch may still be committed.
-    pub(super) async fn commit(&mut self, replicas: &ReplicaManager, waiting: Range<Instant>) {
+    pub(super) async fn commit(&mut self, replicas: &ReplicaManager, timer: &SharedTimer, waiting: Range<Instant>) {
         let Some(Taken::Appended(appended)) = self.taken.take() else {
             if let Err(Failure {
                 gap_in: Some(epoch), ..
@@ -106,15 +107,15 @@ impl ProducedPartition {
         let mut committed = pin!(appended.committed());
         let (mut check, deadline) = (waiting.start + FIRST_CHECK, waiting.end);
         let outcome = loop {
-            match timeout_at(check.min(deadline), &mut committed).await {
-                Err(_) if check < deadline && !self.is_stranded(replicas) => check = Instant::now() + NEXT_CHECK,
+            match timer.timeout_at(check.min(deadline), &mut committed).await {
+                None if check < deadline && !self.is_stranded(replicas) => check = Instant::now() + NEXT_CHECK,
                 outcome => break outcome,
             }
         };
         let failure = match outcome {
-            Ok(Ok(())) => return,
-            Ok(Err(error)) => Failure::new(error, "the leadership ended before the batch was committed"),
-            Err(_) => Failure::new(ErrorCode::RequestTimedOut, "the batch was not replicated in time"),
+            Some(Ok(())) => return,
+            Some(Err(error)) => Failure::new(error, "the leadership ended before the batch was committed"),
+            None => Failure::new(ErrorCode::RequestTimedOut, "the batch was not replicated in time"),
         };
         self.outcome = Err(failure);
     }

@@ -7,6 +7,7 @@ mod cleaning_passes;
 mod cleaning_races;
 mod crash;
 mod damage;
+mod deferred_reads;
 mod derived;
 mod fixture;
 mod flushes;
