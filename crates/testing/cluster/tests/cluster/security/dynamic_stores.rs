@@ -87,9 +87,11 @@ fn the_first_connection_after_a_restart_meets_the_dynamic_stores() {
     // The client of the removed authority is the first to connect. It must never be served.
     wait_until("a refused certificate", 60, || {
         assert!(setup.run("old-both", "topic list --timeout 1s").is_err());
-        Ok(setup.cluster.nodes()[0]
-            .log()
-            .contains("failed authentication")
+        // The log begins before the restart, where the tool that changed the stores may have been refused too.
+        let log = setup.cluster.nodes()[0].log();
+        let since_restart = log.split_once("applied the dynamic settings").map(|(_, rest)| rest);
+        Ok(since_restart
+            .is_some_and(|lines| lines.contains("failed authentication"))
             .then_some(()))
     })
     .unwrap();
