@@ -36,6 +36,9 @@ pub(crate) enum ApiFault {
     /// The client must repeat its EndTxn or its offset commit on a new connection.
     #[error("a request on an old connection may be a late copy, so the client must repeat it")]
     LateCopy,
+    /// librdkafka repeats an OffsetFetch after a lost connection, but not after an error about the coordinator.
+    #[error("this broker can't act as the group's coordinator, so the client must ask for its offsets again")]
+    NoCoordinator,
     /// A Produce request has waited for a disk until its timeout. Nothing of it was appended.
     #[error("a produce request timed out while it waited for a slow or stalled disk")]
     DiskBusy,

@@ -61,6 +61,8 @@ pub struct ClientConnection {
     pub(crate) is_sent_away: AtomicBool,
     /// Whether `request_percentage` has delayed the connection since its last fetch.
     pub(crate) was_out_of_time: AtomicBool,
+    /// Whether a response to ConsumerGroupHeartbeat has had an assignment.
+    pub(crate) got_assignment: AtomicBool,
     /// The departures of brokers that need no further notice on this connection (DEPART-3).
     pub(crate) known_departures: KnownDepartures,
     /// For the deadlines of the requests that wait.
@@ -101,9 +103,16 @@ impl ClientConnection {
             left_out: Mutex::default(),
             is_sent_away: AtomicBool::new(false),
             was_out_of_time: AtomicBool::new(false),
+            got_assignment: AtomicBool::new(false),
             known_departures: KnownDepartures::default(),
             timer: SharedTimer::default(),
         }
+    }
+
+    /// Whether the client is librdkafka, or a binding of it for another language.
+    pub(crate) fn is_librdkafka(&self) -> bool {
+        let software = self.software.get();
+        software.is_some_and(|it| it.name.contains("rdkafka") || it.name.starts_with("confluent-kafka"))
     }
 
     /// The client's principal and address, for the authorizer.

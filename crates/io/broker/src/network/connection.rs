@@ -139,7 +139,9 @@ impl Connection {
         self.log(&end);
         if matches!(
             end,
-            End::Misdirected | End::Session(_) | End::Fault(ApiFault::Stranded | ApiFault::Closed | ApiFault::LateCopy)
+            End::Misdirected
+                | End::Session(_)
+                | End::Fault(ApiFault::Stranded | ApiFault::Closed | ApiFault::LateCopy | ApiFault::NoCoordinator)
         ) {
             // The kernel resets a socket that is closed with unread input, and discards the responses on their way.
             let drain = async {

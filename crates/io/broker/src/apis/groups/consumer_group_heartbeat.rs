@@ -1,6 +1,7 @@
 //! ConsumerGroupHeartbeat (68, KIP-848).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use access::{Operation, Resource};
 use coordinator::record::Assignment;
@@ -31,6 +32,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     let group_id = body.group_id.0.to_string();
     let topics = body.subscribed_topic_names;
+    let client = &request.client;
     let asked = ConsumerGroupHeartbeatRequest {
         api_version: header.api_version,
         group_id: group_id.clone(),
@@ -50,6 +52,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             });
             partitions.collect()
         }),
+        // After a timeout, librdkafka reconnects, but sends no full heartbeat as Java's client does.
+        may_have_lost_response: client.is_librdkafka() && !client.got_assignment.load(Ordering::Relaxed),
         client_id: header.client_id.clone().unwrap_or_default(),
         client_host: format!("/{}", request.client.address),
         topic_filter: broker.authorizer.is_some().then(|| {
@@ -69,6 +73,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let answer = ask(&broker, &group_id, request, pick!(ConsumerGroupHeartbeat)).await;
     if let (0, Ok(answer)) = (body.member_epoch, &answer) {
         log_refused_join(&broker, &group_id, answer.error, answer.message.as_deref());
+    }
+    if answer.as_ref().is_ok_and(|answer| answer.assignment.is_some()) {
+        client.got_assignment.store(true, Ordering::Relaxed);
     }
     respond(&header, &to_response(answer))
 }

@@ -19,8 +19,9 @@ use wire::messages::offset_fetch_response::{
 
 use super::group_answers::{owned, pick, read, wire_group};
 use crate::apis::access::RequestAccess;
-use crate::apis::exchange::{Handled, decode, respond, text, topic_name, wire_topic};
+use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, topic_name, wire_topic};
 use crate::apis::own_calls::saved_offsets;
+use crate::clients::ClientConnection;
 use crate::context::{ApiRequest, BrokerContext};
 
 const FIRST_VERSION_WITH_GROUPS: i16 = 8;
@@ -70,7 +71,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 stability,
             )
         });
-        let answers = join_all(asked).await.into_iter().zip(&topics);
+        let answers = join_all(asked).await;
+        for answer in &answers {
+            ensure_retry(&request.client, answer)?;
+        }
+        let answers = answers.into_iter().zip(&topics);
         let groups = answers.zip(&body.groups).map(|((answer, topics), asked)| {
             let failed = !answer.error.is_none();
             let group = group_to_response(answer, topics.as_deref());
@@ -99,12 +104,26 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         stability,
     )
     .await;
+    ensure_retry(&request.client, &answer)?;
     if version < FIRST_VERSION_WITH_ERROR && !answer.error.is_none() {
         // Before version 2, the response has no field for the group's error. Every partition carries it instead.
         answer.offsets = failed(topics.clone().unwrap_or_default(), answer.error);
         answer.error = ErrorCode::None;
     }
     respond(&header, &to_response(answer, topics.as_deref(), version))
+}
+
+/// Closes the connection in place of an error that would stop the consumer for good.
+///
+/// After NOT_COORDINATOR or COORDINATOR_NOT_AVAILABLE, librdkafka 2.16 looks for the coordinator, but never asks for the
+/// offsets again (`rd_kafka_handle_OffsetFetch`). The member then keeps its new partitions without reading them.
+fn ensure_retry(client: &ClientConnection, answer: &OffsetFetchResponse) -> Result<(), ApiFault> {
+    match answer.error {
+        ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable if client.is_librdkafka() => {
+            Err(ApiFault::NoCoordinator)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Decides how to honor the request's `require_stable`. Below level 6 there is no read barrier (CO-5). A broker that may

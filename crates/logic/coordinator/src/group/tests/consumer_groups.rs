@@ -22,6 +22,7 @@ pub(super) fn heartbeat(member_id: &str, epoch: i32) -> ConsumerGroupHeartbeatRe
         pattern: None,
         assignor: None,
         owned: None,
+        may_have_lost_response: false,
         client_id: "c".into(),
         client_host: "/h".into(),
         topic_filter: None,
@@ -120,6 +121,13 @@ fn a_second_member_gets_its_share_when_the_first_has_given_it_up() {
     let (epoch, got) = group.tell("b", 3, &Assignment::new());
     assert_eq!((epoch, got.map(|got| count(&got))), (3, Some(2)));
     assert_eq!(group.describe().state, ConsumerGroupState::Stable);
+    // That response had no new epoch, so a member that has lost it looks like any other.
+    assert_eq!(group.send(&heartbeat("b", 3)).assignment, None);
+    let again = group.send(&ConsumerGroupHeartbeatRequest {
+        may_have_lost_response: true,
+        ..heartbeat("b", 3)
+    });
+    assert_eq!(again.assignment.map(|got| count(&got)), Some(2));
 }
 
 #[test]

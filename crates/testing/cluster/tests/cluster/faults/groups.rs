@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster::{ClusterBuilder, Group, History, Outcome, TopicSpec, Workload, WorkloadSpec, wait_until};
-use rdkafka::consumer::{BaseConsumer, Consumer as _};
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
+use rdkafka::{Message as _, Offset, TopicPartitionList};
 
 use crate::{PARTITIONS, TOPIC, three_nodes, verify};
 
@@ -42,6 +43,47 @@ fn a_group_survives_its_coordinator_and_committed_offsets_never_go_back() {
     group.wait_for_records(&acked_places(&history), 60).unwrap();
     group.check_committed(&cluster).unwrap();
     group.finish().unwrap();
+}
+
+#[test]
+fn librdkafka_reads_partitions_whose_offsets_it_asks_of_a_former_coordinator() {
+    let builder = ClusterBuilder::new(3).property("auto.leader.rebalance.enable", "false");
+    let mut cluster = builder.start().unwrap();
+    cluster.create_topic(&TopicSpec::new(TOPIC, 1, 3)).unwrap();
+    let load = Workload::start(&cluster, &WorkloadSpec::new(TOPIC, 1)).unwrap();
+    load.wait_for_acks(2, 60).unwrap();
+    let at = |offset| {
+        let mut list = TopicPartitionList::new();
+        list.add_partition_offset(TOPIC, 0, offset).unwrap();
+        list
+    };
+    let consumer: BaseConsumer = cluster.client().set("group.id", GROUP).create().unwrap();
+    let commit = || {
+        wait_until("a commit", 60, || {
+            Ok(consumer.commit(&at(Offset::Offset(1)), CommitMode::Sync).ok())
+        })
+        .unwrap();
+    };
+    commit();
+    let preferred = cluster.coordinator(GROUP).unwrap();
+    cluster.wait_for_isr("__consumer_offsets", 3, 60).unwrap();
+    cluster.terminate(preferred).unwrap();
+    commit();
+    cluster.restart(preferred).unwrap();
+    cluster.wait_for_isr("__consumer_offsets", 3, 60).unwrap();
+    // The consumer has no reason to notice this election, because its connection stays open.
+    wait_until("the preferred coordinator", 60, || {
+        cluster.klamm(&["cluster", "elect"])?;
+        Ok((cluster.coordinator(GROUP)? == preferred).then_some(()))
+    })
+    .unwrap();
+    consumer.assign(&at(Offset::Stored)).unwrap();
+    let first = wait_until("a record", 60, || {
+        let record = consumer.poll(Duration::from_millis(50)).and_then(Result::ok);
+        Ok(record.map(|record| record.offset()))
+    });
+    assert_eq!(first.unwrap(), 1);
+    verify(&cluster, load);
 }
 
 #[test]

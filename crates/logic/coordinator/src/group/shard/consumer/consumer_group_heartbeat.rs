@@ -47,6 +47,9 @@ pub struct ConsumerGroupHeartbeatRequest {
     pub assignor: Option<String>,
     /// The partitions that the member holds.
     pub owned: Option<Assignment>,
+    /// Whether an earlier response may have been lost. An assignment can change without a new epoch, so the request's
+    /// epoch doesn't show that.
+    pub may_have_lost_response: bool,
     /// The client id from the request's header.
     pub client_id: String,
     /// The client's address in Kafka's format, for example `/127.0.0.1`.
@@ -69,7 +72,7 @@ pub struct ConsumerGroupHeartbeatResponse {
     /// Milliseconds until the next heartbeat. 0 if none is expected.
     pub heartbeat_interval_ms: i32,
     /// The member's assignment. Present if it has changed, or if the member joins. Also present if the heartbeat has
-    /// the rebalance timeout, the subscription and the owned partitions.
+    /// the rebalance timeout, the subscription and the owned partitions, or if a response may have been lost.
     pub assignment: Option<Assignment>,
 }
 
@@ -211,7 +214,8 @@ impl GroupShard {
             member_id: Some(member_id.to_owned()),
             member_epoch: current.epoch,
             heartbeat_interval_ms: self.heartbeat_interval_ms(cluster.overrides(&request.group_id)),
-            assignment: (is_full(request) || given_again).then(|| all_held(&current.assigned)),
+            assignment: (is_full(request) || given_again || request.may_have_lost_response)
+                .then(|| all_held(&current.assigned)),
         };
         Ok(Outcome {
             response,
