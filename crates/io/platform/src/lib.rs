@@ -3,6 +3,7 @@
 //! `linux` and `portable` have the same functions. Both compile on Linux, so the tests run both there. A feature that
 //! can't work without Linux calls [`require_linux`] first.
 
+mod cached_range;
 mod closed_pipe;
 mod cpu_waits;
 mod hangup;
@@ -23,6 +24,7 @@ mod tests;
 #[cfg(target_os = "linux")]
 mod volume_id;
 
+pub use cached_range::CachedRange;
 pub use closed_pipe::{is_reader_gone, wait_until_read, watch_pipe};
 pub use cpu_waits::{CoreTicks, CpuLimits, Throttling, run_queue_time};
 pub use hangup::is_hangup_ignored;

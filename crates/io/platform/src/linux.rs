@@ -91,8 +91,8 @@ pub(crate) fn set_option(socket: BorrowedFd<'_>, level: libc::c_int, name: libc:
 }
 
 /// Reads up to `length` bytes from the page cache. Fails with `WouldBlock` if the read might wait for the disk.
-pub fn read_cached_at(file: &File, length: usize, position: u64) -> io::Result<Vec<u8>> {
-    if crate::page_cache::would_start_disk_read(file, length, position) == Some(true) {
+pub fn read_cached_at(file: &File, known: &crate::CachedRange, length: usize, position: u64) -> io::Result<Vec<u8>> {
+    if crate::page_cache::would_start_disk_read(file, known, length, position) == Some(true) {
         return Err(io::ErrorKind::WouldBlock.into());
     }
     let mut bytes = Vec::with_capacity(length);

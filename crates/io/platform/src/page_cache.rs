@@ -6,6 +6,9 @@
 use std::fs::File;
 use std::os::fd::AsRawFd as _;
 use std::sync::LazyLock;
+use std::time::Instant;
+
+use crate::CachedRange;
 
 /// The same on all 64-bit targets. `libc` lacks the constant.
 const SYS_CACHESTAT: libc::c_long = 451;
@@ -33,18 +36,21 @@ struct Counts {
 }
 
 /// Whether a read of these bytes would send a request to the disk. `None` if the kernel doesn't tell (before Linux 6.5).
-pub(crate) fn would_start_disk_read(file: &File, length: usize, position: u64) -> Option<bool> {
+pub(crate) fn would_start_disk_read(file: &File, known: &CachedRange, length: usize, position: u64) -> Option<bool> {
     let reach = position.saturating_add(length as u64).saturating_add(READ_AHEAD_BYTES);
     let end = reach.min(file.metadata().ok()?.len());
     if end <= position {
         return Some(false);
     }
-    let page_bytes = page_bytes()?;
-    let span = Span {
-        start: position,
-        length: end - position,
-    };
-    Some(counts(file, &span)?.cached_pages < end.div_ceil(page_bytes) - position / page_bytes)
+    let is_cached = known.has(position..end, Instant::now(), |bytes| {
+        let page_bytes = page_bytes()?;
+        let span = Span {
+            start: bytes.start,
+            length: bytes.end - bytes.start,
+        };
+        Some(counts(file, &span)?.cached_pages >= bytes.end.div_ceil(page_bytes) - bytes.start / page_bytes)
+    });
+    Some(!is_cached?)
 }
 
 #[expect(unsafe_code, reason = "the standard library doesn't tell the page size")]

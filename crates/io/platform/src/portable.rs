@@ -94,7 +94,12 @@ impl ReceiveBuffer {
 pub fn limit_unsent(_socket: BorrowedFd<'_>, _bytes: usize) {}
 
 /// Fails with `WouldBlock`, because any read might wait for the disk.
-pub fn read_cached_at(_file: &File, _length: usize, _position: u64) -> io::Result<Vec<u8>> {
+pub fn read_cached_at(
+    _file: &File,
+    _known: &crate::CachedRange,
+    _length: usize,
+    _position: u64,
+) -> io::Result<Vec<u8>> {
     Err(io::ErrorKind::WouldBlock.into())
 }
 

@@ -10,7 +10,7 @@ use std::process::Command;
 use rustix::io::{FdFlags, fcntl_getfd};
 
 use crate::page_cache::would_start_disk_read;
-use crate::{linux, portable};
+use crate::{CachedRange, linux, portable};
 
 /// A function of each side. It compiles only if both have the same signature.
 macro_rules! both {
@@ -28,7 +28,7 @@ fn written_file() -> File {
 #[test]
 fn a_cached_read_returns_the_bytes_or_leaves_them_to_a_blocking_read() {
     for read in both!(read_cached_at) {
-        match read(&written_file(), 100, 2) {
+        match read(&written_file(), &CachedRange::default(), 100, 2) {
             Ok(bytes) => assert_eq!(bytes, b"cords"),
             Err(error) => assert_eq!(error.kind(), ErrorKind::WouldBlock),
         }
@@ -40,20 +40,23 @@ fn evicted_file() -> Option<tempfile::NamedTempFile> {
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.write_all(&[1; 100_000]).unwrap();
     file.as_file().sync_all().unwrap();
-    if would_start_disk_read(file.as_file(), 100_000, 0)? {
+    if would_start_disk_read(file.as_file(), &CachedRange::default(), 100_000, 0)? {
         // On overlayfs, the pages belong to another file.
         return None;
     }
     linux::release_page_cache(file.path());
-    would_start_disk_read(file.as_file(), 1, 99_999)?.then_some(file)
+    would_start_disk_read(file.as_file(), &CachedRange::default(), 1, 99_999)?.then_some(file)
 }
 
 #[test]
 fn a_cached_read_of_evicted_bytes_leaves_the_disk_alone() {
     let Some(file) = evicted_file() else { return };
-    let error = linux::read_cached_at(file.as_file(), 10, 99_990).unwrap_err();
+    let error = linux::read_cached_at(file.as_file(), &CachedRange::default(), 10, 99_990).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::WouldBlock);
-    assert_eq!(would_start_disk_read(file.as_file(), 10, 99_990), Some(true));
+    assert_eq!(
+        would_start_disk_read(file.as_file(), &CachedRange::default(), 10, 99_990),
+        Some(true)
+    );
 }
 
 #[test]
@@ -61,7 +64,7 @@ fn a_prefetch_reads_one_page() {
     let Some(file) = evicted_file() else { return };
     portable::prefetch_page(file.path(), 99_999);
     linux::prefetch_page(file.path(), 99_999);
-    let is_missing = |position| would_start_disk_read(file.as_file(), 1, position).unwrap();
+    let is_missing = |position| would_start_disk_read(file.as_file(), &CachedRange::default(), 1, position).unwrap();
     assert_eq!([0, 99_999].map(is_missing), [true, false]);
 }
 

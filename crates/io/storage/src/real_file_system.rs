@@ -41,7 +41,10 @@ fn unless_skipped(sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
 }
 
 #[derive(Debug)]
-struct RealFile(fs::File);
+struct RealFile {
+    file: fs::File,
+    cached: platform::CachedRange,
+}
 
 #[derive(Debug)]
 struct RealLock {
@@ -54,7 +57,7 @@ impl File for RealFile {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         let mut done = 0;
         while let Some(rest) = buffer.get_mut(done..).filter(|rest| !rest.is_empty()) {
-            match self.0.read_at(rest, position + done as u64) {
+            match self.file.read_at(rest, position + done as u64) {
                 Ok(0) => break,
                 Ok(read) => done += read,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -65,11 +68,11 @@ impl File for RealFile {
     }
 
     fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
-        platform::read_cached_at(&self.0, length, position)
+        platform::read_cached_at(&self.file, &self.cached, length, position)
     }
 
     fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, position)
+        self.file.write_all_at(bytes, position)
     }
 
     fn write_all_vectored_at(&self, slices: &[IoSlice<'_>], mut position: u64) -> io::Result<()> {
@@ -77,34 +80,34 @@ impl File for RealFile {
             return self.write_all_at(slice, position);
         }
         for group in slices.chunks(MAX_SLICES) {
-            position += write_group(&self.0, group, position)?;
+            position += write_group(&self.file, group, position)?;
         }
         Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        unless_skipped(|| self.0.sync_data().map_err(lost_by_sync))
+        unless_skipped(|| self.file.sync_data().map_err(lost_by_sync))
     }
 
     fn write_out(&self, range: Range<u64>, wait: bool) -> io::Result<()> {
-        unless_skipped(|| platform::write_out(&self.0, range, wait))
+        unless_skipped(|| platform::write_out(&self.file, range, wait))
     }
 
     fn drop_cached(&self, range: Range<u64>) -> io::Result<()> {
-        platform::drop_cached(&self.0, range)
+        platform::drop_cached(&self.file, range)
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
-        self.0.set_len(length)
+        self.file.set_len(length)
     }
 
     fn allocate(&self, length: u64) -> io::Result<()> {
-        reserve(&self.0, length, platform::allocate)
+        reserve(&self.file, length, platform::allocate)
     }
 
     fn changed(&self) -> Option<TimestampMs> {
         let since_epoch = self
-            .0
+            .file
             .metadata()
             .ok()?
             .modified()
@@ -116,11 +119,11 @@ impl File for RealFile {
 
     fn set_changed(&self, at: TimestampMs) -> io::Result<()> {
         let since_epoch = Duration::from_millis(u64::try_from(at.0).unwrap_or(0));
-        self.0.set_modified(UNIX_EPOCH + since_epoch)
+        self.file.set_modified(UNIX_EPOCH + since_epoch)
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.file.metadata()?.len())
     }
 }
 
@@ -213,7 +216,10 @@ impl FileSystem for RealFileSystem {
     }
 
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
-        Ok(Arc::new(RealFile(open_file(path, mode)?)))
+        Ok(Arc::new(RealFile {
+            file: open_file(path, mode)?,
+            cached: platform::CachedRange::default(),
+        }))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {

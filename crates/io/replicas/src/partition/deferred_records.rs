@@ -57,7 +57,7 @@ impl DeferredRecords {
 
     /// After the last piece, prepares a large batch for the consumer's next fetch, on another thread.
     pub async fn read_ahead(&mut self) {
-        if let Some(read) = self.read.take_if(|read| read.has_piece_ahead()) {
+        if let Some(mut read) = self.read.take_if(|read| read.has_piece_ahead()) {
             self.pool.run(move || read.read_ahead()).await;
         }
     }

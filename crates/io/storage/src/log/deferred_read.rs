@@ -168,10 +168,8 @@ impl DeferredRead {
         if let Some(piece) = self.shared_piece() {
             return Some(self.pass(piece));
         }
-        self.read.cached_only = true;
-        let piece = self.read_until(end);
-        self.read.cached_only = false;
-        Some(self.pass_and_share(piece.ok()?))
+        let piece = self.read_cached_until(end).ok()?;
+        Some(self.pass_and_share(piece))
     }
 
     /// Reads the next pieces. Blocks on the disk.
@@ -201,12 +199,12 @@ impl DeferredRead {
     }
 
     /// Checks and keeps the large piece after a finished read, if there is unused memory. Blocks on the disk. Damage is left for the next read.
-    pub fn read_ahead(&self) {
-        let (cache, segment) = (&self.read.cache, self.read.segment);
+    pub fn read_ahead(&mut self) {
+        let (cache, segment) = (self.read.cache.clone(), self.read.segment);
         if let Some(end) = self.ahead.filter(|_| self.ends.is_empty())
             && cache.piece(segment, self.position).is_none()
             && let Some(ticket) = self.shared.reserve((end - self.position) as usize)
-            && let Ok(piece) = self.read_until(end)
+            && let Ok(piece) = self.read_cached_until(end).or_else(|_| self.read_until(end))
         {
             ticket.fill(piece.bytes.clone());
             cache.keep_piece(segment, &piece, ticket);
@@ -227,6 +225,14 @@ impl DeferredRead {
         }
         let first = BatchHeader::parse(&piece.bytes).ok()?;
         (first.base_offset == self.read.request.from && piece.next_offset <= self.last.offset).then_some(piece)
+    }
+
+    /// It never blocks, and needs no zeroed buffer.
+    fn read_cached_until(&mut self, end: u64) -> Result<Piece, LogError> {
+        self.read.cached_only = true;
+        let piece = self.read_until(end);
+        self.read.cached_only = false;
+        piece
     }
 
     fn read_until(&self, end: u64) -> Result<Piece, LogError> {

@@ -221,7 +221,10 @@ impl ReadCache {
     }
 
     pub(super) fn doubt(&self, segment: Offset) {
-        self.change_pieces(|pieces| pieces.doubted.push(segment));
+        self.change_pieces(|pieces| {
+            pieces.doubted.retain(|it| *it != segment);
+            pieces.doubted.push(segment);
+        });
     }
 
     fn change_pieces(&self, change: impl FnOnce(&mut Pieces)) {
