@@ -40,7 +40,11 @@ further() { # further NAME CLASS VERSION GUARANTEE: more checks with a version t
 reset() { # the group's offsets are 0, and the internal topics are deleted
   local id
   id=$(application "$TOOLS_VERSION")
-  tool StreamsResetter --bootstrap-server "$BOOTSTRAP" --application-id "$id" --input-topics "$id-lines,$id-kinds" --force || return
+  # The tool gives its first call a fixed 10 s, which include the loading of the client's classes. So it runs before the other lanes' JVMs.
+  (
+    renice -n -15 -p "$BASHPID" &>/dev/null
+    tool StreamsResetter --bootstrap-server "$BOOTSTRAP" --application-id "$id" --input-topics "$id-lines,$id-kinds" --force
+  ) || return
   tool consumer.group.ConsumerGroupCommand --bootstrap-server "$BOOTSTRAP" --describe --group "$id" >"$WORK/reset-group" 2>&1
   cat "$WORK/reset-group"
   [ "$(awk -v t="$id-lines" '$2 == t && $4 == 0' "$WORK/reset-group" | wc -l)" = 3 ] || return
