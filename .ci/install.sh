@@ -87,6 +87,17 @@ install_clients() {
   install_java
 }
 
+# For the cluster tests. The packages create no realm, so their services don't run.
+install_kdc() { install /usr/sbin/kadmin.local krb5-kdc krb5-admin-server; }
+
+# For tests/kerberos.
+install_kerberos_clients() {
+  install_kdc
+  install faketime faketime
+  /usr/bin/python3 -c 'import gssapi' 2>/dev/null || install no-gssapi python3-gssapi
+  compgen -G '/usr/lib/*/sasl2/libgssapiv2.so' >/dev/null || install no-gssapi libsasl2-modules-gssapi-mit
+}
+
 install_node() { is_at_least 26 node --version || from_conda node-26 nodejs=26; }
 
 install_node_clients() {

@@ -16,6 +16,7 @@ download() {
   install_linters
   install_site_tools
   install_faults
+  install_kdc
   install_clients
   install_python_tools
   bash tests/compat/run.sh --prepare --quick
@@ -45,6 +46,7 @@ section_build() {
   install_java
   check 'the linters and the rules of tests/soak' bash tests/soak/run.sh lint
   check 'ruff, mypy and shellcheck of tests/scale' bash tests/scale/run.sh lint
+  check 'ruff, mypy and shellcheck of tests/kerberos' bash tests/kerberos/run.sh lint
 }
 
 # The site, all links to and in the manual, its summary, and the length of the guide's pages.
@@ -60,6 +62,7 @@ section_manual() {
 section_tests() {
   install_compiler
   install_faults
+  install_kdc
   step 'cargo test' cargo test --locked --config .cargo/tests.toml
   step 'the other tests' cargo xtask test --rest
 }

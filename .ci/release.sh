@@ -67,6 +67,7 @@ section_keeping() {
 # The cluster tests, the memory of an idle node, and all short chaos runs.
 section_processes() {
   install_faults
+  install_kdc
   use_shipped_binary
   step 'cluster tests' cargo xtask test cluster
   step 'idle memory' cargo xtask test cluster idle_memory:: -- --ignored --show-output
@@ -229,12 +230,14 @@ section_differ() {
   step 'live differ' bash tests/compat/diff/run.sh --live
 }
 
-# Kafka's tools beside Klamm's. All clients, also old versions, Node, Rust and Kafka Connect.
+# Kafka's tools beside Klamm's. All clients, also old versions, Node, Rust and Kafka Connect. Kerberos, also against Kafka.
 section_clients() {
   install_clients
   install_node_clients
   use_shipped_binary
   step 'all clients' bash tests/compat/run.sh
+  install_kerberos_clients
+  step Kerberos bash tests/kerberos/run.sh
 }
 
 # Real serializers in four languages, Avro's verdicts beside those of Avro for Java, and the registry in the simulation.

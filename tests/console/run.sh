@@ -8,7 +8,7 @@
 # run.sh bench [--small]   measures the console's goals, and prints a table. Give it a release binary.
 # run.sh screenshot        makes docs/console.png. Needs the packages fonts-inter and pngquant.
 # run.sh prepare           only installs the packages of package-lock.json, in ~/.cache/klamm-compat (COMPAT_HOME)
-# Needs Node 26 and chromium on PATH, and nginx and openssl for two stories. Without KLAMM_BIN, it builds the debug binary.
+# Needs Node 26 and chromium on PATH, and nginx and openssl for a few stories. Without KLAMM_BIN, it builds the debug binary.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)

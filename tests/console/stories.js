@@ -17,6 +17,7 @@ import search from "./stories/search.js";
 import security from "./stories/security.js";
 import sharing from "./stories/sharing.js";
 import signIn from "./stories/sign-in.js";
+import singleSignOn from "./stories/single-sign-on.js";
 import times from "./stories/times.js";
 
 const { values, positionals: words } = parseArgs({
@@ -34,6 +35,7 @@ const all = [
   records,
   security,
   signIn,
+  singleSignOn,
   sharing,
   schemas,
   schemaChanges,

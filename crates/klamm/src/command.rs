@@ -6,8 +6,8 @@ use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
     AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
-    MirrorCommand, PointCommand, ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand, TopArgs, TopicCommand,
-    TransactionCommand, UserCommand,
+    LoginArgs, LogoutArgs, MirrorCommand, PointCommand, ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand,
+    TopArgs, TopicCommand, TransactionCommand, UserCommand,
 };
 use console::ConsoleArguments;
 use terminal::output::{report_error, write_bytes};
@@ -66,6 +66,10 @@ pub(crate) enum Command {
     /// Store the address and the login of clusters under names, and choose one.
     #[command(subcommand)]
     Profile(ProfileCommand),
+    /// Sign in to a cluster at your identity provider, and keep the tokens with a profile.
+    Login(Box<LoginArgs>),
+    /// Delete the tokens of a profile, and revoke them at the identity provider.
+    Logout(LogoutArgs),
     /// Write records from the arguments or from standard input.
     Produce(Box<ProduceArgs>),
     /// Read records and print them.
@@ -134,6 +138,8 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Top(args) => runtime()?.block_on(args.run()),
         Command::Transaction(command) => command.run(&runtime()?),
         Command::Profile(command) => command.run(),
+        Command::Login(args) => runtime()?.block_on(args.run()),
+        Command::Logout(args) => runtime()?.block_on(args.run()),
         Command::Produce(args) => args.run(&runtime()?),
         Command::Consume(args) => return args.run(&runtime()?),
         Command::Console(args) => {

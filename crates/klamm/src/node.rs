@@ -84,7 +84,10 @@ pub(crate) async fn start(
 /// Takes the steps of [`start`] that can refuse a setting, except for those that open a port or write.
 pub(crate) async fn check(config: &ServerConfig) -> anyhow::Result<()> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
-    NodeSecurity::start(config, &clock).await?;
+    NodeSecurity::start(config, &clock)
+        .await?
+        .check_identity_provider()
+        .await?;
     node_console::check(config, &host_name()).await?;
     node_registry::check(config).await?;
     check_directories(config, &RealFileSystem).map_err(advised)

@@ -6,7 +6,7 @@ use admin::connection::{Connection, host_port};
 use admin::explain::explain;
 use config::ServerConfig;
 use config::security::{ClientSecurity, ConsoleConfig};
-use console::{Access, Console, ConsoleSettings};
+use console::{Access, Console, ConsoleSettings, SingleSignOn};
 use http_server::HttpMemory;
 
 use crate::error_text::{SettingError, port_error};
@@ -74,12 +74,16 @@ fn settings(
     let connection = Connection::to(host_port(host, own.port.into()), console::ANSWER_WITHIN);
     let advertised = listeners.advertised.iter().map(|listener| &listener.endpoint);
     let names = advertised.chain([&config.endpoint]).map(|it| it.host.clone());
+    let client = config.identity_provider.as_ref();
     Ok(ConsoleSettings {
         connection: connection.secured_by(ClientSecurity {
             tls: config.client_tls.clone(),
             sasl: None,
         })?,
         access: Access::by_mechanisms(config.mechanisms.clone()),
+        single_sign_on: client
+            .map(|it| SingleSignOn::new(it, config.url.as_deref()))
+            .transpose()?,
         may_write: config.may_write,
         is_insecure: config.is_insecure,
         tls: config.tls.clone(),

@@ -26,6 +26,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "mirror_calls.proto",
         "misfits.proto",
         "usage.proto",
+        "user_groups.proto",
     ];
     for file in files {
         println!("cargo:rerun-if-changed={}", protos.join(file).display());

@@ -14,7 +14,7 @@ const FLAGS = [
   "--disable-component-update",
   "--disable-sync",
   "--disable-quic",
-  "--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1",
+  "--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1 , EXCLUDE localhost",
 ];
 
 export const DESKTOP = { width: 1400, height: 900 };
@@ -36,8 +36,9 @@ export function launch({ desktopFonts = false } = {}) {
  * @param {string} origin
  * @param {string[]} faults
  * @param {import('playwright-core').BrowserContextOptions} options
+ * @param {string[]} others Further origins that the profile may visit.
  */
-export async function openProfile(browser, origin, faults, options = {}) {
+export async function openProfile(browser, origin, faults, options = {}, others = []) {
   const profile = await browser.newContext({ baseURL: origin, viewport: DESKTOP, ...options });
   profile.setDefaultTimeout(PATIENCE_MS);
   profile.on("weberror", (error) => faults.push(`script error: ${error.error().stack}`));
@@ -52,7 +53,8 @@ export async function openProfile(browser, origin, faults, options = {}) {
   });
   profile.on("request", (request) => {
     const url = new URL(request.url());
-    if (url.protocol !== "data:" && url.origin !== origin) faults.push(`request to another origin: ${url}`);
+    if (url.protocol !== "data:" && ![origin, ...others].includes(url.origin))
+      faults.push(`request to another origin: ${url}`);
   });
   profile.on("response", (response) => {
     const isAsset = ["script", "stylesheet", "image", "font"].includes(response.request().resourceType());

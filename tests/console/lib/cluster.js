@@ -49,8 +49,10 @@ export class Nodes extends Cluster {
   #running = new Map();
   #folder = scratchFolder();
   #env = {};
+  /** @type {string[]} */
+  controllers = [];
 
-  /** @param {{count?: number, settings?: string[] | ((id: number) => string[]), listeners?: string[], env?: object}} options */
+  /** @param {{count?: number, settings?: string[] | ((id: number) => string[]), listeners?: string[] | ((id: number) => string[]), env?: object}} options */
   static async start({ count = 3, settings = [], listeners = [], env = {} } = {}) {
     const ids = Array.from({ length: count }, (_, index) => index + 1);
     const places = await Promise.all(
@@ -58,15 +60,17 @@ export class Nodes extends Cluster {
     );
     const nodes = new Nodes(places.map(({ client }) => `127.0.0.1:${client}`).join(","));
     nodes.#env = env;
+    nodes.controllers = places.map(({ controller }) => `127.0.0.1:${controller}`);
     const voters = places.map(({ id, controller }) => `${id}@127.0.0.1:${controller}`).join(",");
     const [replicas, minIsr] = count >= 3 ? [3, 2] : [1, 1];
     for (const { id, client, controller } of places) {
+      const more = typeof listeners === "function" ? listeners(id) : listeners;
       const lines = [
         "process.roles=broker,controller",
         `node.id=${id}`,
         `broker.rack=zone-${"abc"[(id - 1) % 3]}`,
         `controller.quorum.voters=${voters}`,
-        [`listeners=PLAINTEXT://127.0.0.1:${client},CONTROLLER://127.0.0.1:${controller}`, ...listeners].join(","),
+        [`listeners=PLAINTEXT://127.0.0.1:${client},CONTROLLER://127.0.0.1:${controller}`, ...more].join(","),
         "controller.listener.names=CONTROLLER",
         `log.dirs=${join(nodes.#folder, `node${id}`)}`,
         `default.replication.factor=${replicas}`,

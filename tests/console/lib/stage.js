@@ -81,9 +81,10 @@ export class Stage {
    * Opens an empty tab in a new browser profile for the console at this URL.
    * @param {string} url
    * @param {import("playwright-core").BrowserContextOptions} options
+   * @param {string[]} others Further origins that the profile may visit.
    */
-  async blank(url, options = {}) {
-    const profile = await openProfile(this.browser, new URL(url).origin, this.faults, options);
+  async blank(url, options = {}, others = []) {
+    const profile = await openProfile(this.browser, new URL(url).origin, this.faults, options, others);
     this.#endings.push(() => profile.close());
     const page = await profile.newPage();
     this.pages.push(page);

@@ -19,10 +19,10 @@ use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
 use wire::messages::{ApiVersionsRequest, RequestHeader};
 use wire::protocol::{Encodable, Request, StrBytes};
-use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, FrameStep, NotKafka, skip_tagged_fields};
+use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, FrameStep, NotKafka, OWN_USER_TAG, skip_tagged_fields};
 
 use crate::call::api_name;
-use crate::{ApiRange, Call, ClientError, ConnectError, Connector, Opened, Pipe, Reply, ResponseMemory};
+use crate::{ApiRange, Call, ClientError, ConnectError, Connector, Opened, OwnUser, Pipe, Reply, ResponseMemory};
 
 /// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
 /// partitions takes 10 MB.
@@ -304,6 +304,12 @@ impl Client {
     fn ranges_of(&mut self, reply: Reply) -> Result<Vec<ApiRange>, ClientError> {
         let response = reply.guarded()?.decode::<ApiVersionsRequest>()?;
         self.is_cut_off = response.unknown_tagged_fields.contains_key(&CUT_OFF_TAG);
+        if let Connection::Socket(_, connector) = &self.connection
+            && let Some(user) = response.unknown_tagged_fields.get(&OWN_USER_TAG)
+            && let Some(user) = OwnUser::decode(user)
+        {
+            connector.note_user(&user)?;
+        }
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => Ok(response
                 .api_keys
@@ -354,7 +360,7 @@ impl Client {
         {
             let login = timeout_at(
                 deadline.at,
-                connector.reauthenticate(&mut opened.stream, &self.client_id),
+                connector.reauthenticate(&mut opened.stream, &opened.host, &self.client_id),
             );
             opened.reauthenticate_at = login.await.map_err(|_| deadline.missed(&self.address, "log in"))??;
         }

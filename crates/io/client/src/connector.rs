@@ -14,6 +14,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use wire::{FrameError, NotKafka};
 
+use crate::OwnUser;
 use crate::sasl_client::{SaslClient, offered_mechanisms};
 
 /// An address has this time to answer before the next one is tried too, as in RFC 8305.
@@ -31,6 +32,8 @@ pub struct Connector {
 pub struct Opened {
     /// The connection, after any TLS handshake and SASL login.
     pub stream: Stream,
+    /// The server's name, which a Kerberos login needs.
+    pub host: String,
     /// From this time on, [`Connector::reauthenticate`] must precede the next request (KIP-368).
     pub reauthenticate_at: Option<Instant>,
 }
@@ -44,6 +47,9 @@ pub enum ConnectError {
     /// No OAuth token could be retrieved.
     #[error(transparent)]
     Token(#[from] oauth::OAuthError),
+    /// There is no Kerberos ticket, or the server hasn't proved its identity.
+    #[error(transparent)]
+    Kerberos(#[from] gssapi::KerberosError),
     /// The connection failed.
     #[error(transparent)]
     Io(io::Error),
@@ -69,6 +75,7 @@ impl ConnectError {
             Self::Stores(_) | Self::Sasl(_) | Self::Refused(_) => true,
             Self::Tls(error) => error.is_refusal(),
             Self::Token(error) => error.is_refusal(),
+            Self::Kerberos(error) => error.is_refusal(),
             Self::Interrupted(error) => matches!(error, FrameError::NotKafka(_)),
             Self::Io(_) => false,
         }
@@ -150,10 +157,25 @@ impl Connector {
         self.tls.is_none() && self.sasl.is_none()
     }
 
-    /// Whether a broker has ever refused the SASL login of this connector, or of a clone.
+    /// Whether a broker or the identity provider has ever refused the SASL login of this connector, or of a clone.
     #[must_use]
     pub fn was_refused(&self) -> bool {
         self.sasl.as_ref().is_some_and(|sasl| sasl.was_refused())
+    }
+
+    /// The user of the first SASL login of this connector, or of a clone. Only Klamm's brokers name it.
+    #[must_use]
+    pub fn user(&self) -> Option<&OwnUser> {
+        self.sasl.as_ref()?.user.get()
+    }
+
+    /// Makes the user's next disconnection count as a refusal. Otherwise the connector would just log in again.
+    pub fn end_at_disconnection(&self) {
+        self.sasl.iter().for_each(|sasl| sasl.end_at_disconnection());
+    }
+
+    pub(crate) fn note_user(&self, user: &OwnUser) -> Result<(), ConnectError> {
+        self.sasl.as_ref().map_or(Ok(()), |sasl| sasl.note_user(user))
     }
 
     /// The names of the SASL mechanisms that the listener at `address` offers. There are none if it doesn't use SASL.
@@ -205,9 +227,10 @@ impl Connector {
                 Some(tls) => Box::pin(tls.connect(host, tcp)).await?,
                 None => Stream::plain(tcp),
             };
-            let reauthenticate_at = self.reauthenticate(&mut stream, client_id).await?;
+            let reauthenticate_at = self.reauthenticate(&mut stream, host, client_id).await?;
             Ok(Opened {
                 stream,
+                host: host.to_owned(),
                 reauthenticate_at,
             })
         })
@@ -221,11 +244,12 @@ impl Connector {
     pub fn reauthenticate<'a>(
         &'a self,
         stream: &'a mut Stream,
+        host: &'a str,
         client_id: &'a str,
     ) -> BoxFuture<'a, Result<Option<Instant>, ConnectError>> {
         Box::pin(async move {
             match &self.sasl {
-                Some(sasl) => tls::panics::contain(sasl.log_in(stream, client_id))
+                Some(sasl) => tls::panics::contain(sasl.log_in(stream, host, client_id))
                     .await
                     .map_err(io::Error::other)?,
                 None => Ok(None),

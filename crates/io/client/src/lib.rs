@@ -13,6 +13,7 @@ mod fetch_session;
 mod fields;
 mod leaders;
 mod offsets;
+mod own_user;
 mod range_reader;
 mod requests;
 mod router;
@@ -30,6 +31,7 @@ pub use fetch_session::{FetchSession, FetchTarget};
 pub use fields::{Isolation, NO_REPLICA, broker_ids, by_topic, checked, host_port, str_bytes, topic_name};
 pub use leaders::{TopicPartition, leaders, metadata_request, replicas_of};
 pub use offsets::{EARLIEST, LATEST, epoch_ends_request, offsets_in, offsets_request};
+pub use own_user::OwnUser;
 pub use range_reader::RangeReader;
 pub use requests::{PRODUCE_WITH_NAMES, configs_request, produce_request, produced_in};
 pub use router::{

@@ -10,7 +10,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
-use config::security::{SaslLogin, Secret};
+use config::security::{SaslLogin, Secret, TokenSource};
+use gssapi::{Initiator, KerberosError};
 use oauth::Retriever;
 use parking_lot::Mutex;
 use rand::distr::{Alphanumeric, SampleString};
@@ -21,7 +22,7 @@ use tokio::time::Instant;
 use types::ErrorCode;
 use wire::{ApiKey, FrameReader, write_bare_frame};
 
-use crate::ConnectError;
+use crate::{ConnectError, OwnUser};
 
 const VERSION: i16 = 1;
 /// The largest response that the client accepts during a login. SASL messages are only a few hundred bytes long.
@@ -37,9 +38,14 @@ pub(crate) struct SaslClient {
     login: SaslLogin,
     /// Retrieves OAuth tokens. `None` unless the mechanism is OAUTHBEARER.
     tokens: Option<Retriever>,
+    /// Keeps Kerberos tickets. `None` unless the mechanism is GSSAPI.
+    tickets: Option<Initiator>,
     /// The password with its cached salted form. It is set at the first SCRAM login.
     password: OnceLock<Arc<Mutex<ScramPassword>>>,
     was_refused: AtomicBool,
+    /// What the first broker has said about the user.
+    pub(crate) user: OnceLock<OwnUser>,
+    ends_at_disconnection: AtomicBool,
 }
 
 /// One login in progress.
@@ -92,13 +98,20 @@ impl SaslClient {
     pub(crate) fn new(login: &SaslLogin) -> Result<Self, ConnectError> {
         let tokens = match login {
             SaslLogin::OAuthBearer(oauth) => Some(Retriever::new(&oauth.source)?),
-            SaslLogin::Plain { .. } | SaslLogin::Scram { .. } => None,
+            SaslLogin::Plain { .. } | SaslLogin::Scram { .. } | SaslLogin::Gssapi(_) => None,
+        };
+        let tickets = match login {
+            SaslLogin::Gssapi(kerberos) => Some(Initiator::new(kerberos)?),
+            _ => None,
         };
         Ok(Self {
             login: login.clone(),
             tokens,
+            tickets,
             password: OnceLock::new(),
             was_refused: AtomicBool::new(false),
+            user: OnceLock::new(),
+            ends_at_disconnection: AtomicBool::new(false),
         })
     }
 
@@ -106,16 +119,42 @@ impl SaslClient {
         self.was_refused.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn end_at_disconnection(&self) {
+        self.ends_at_disconnection.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn note_user(&self, user: &OwnUser) -> Result<(), ConnectError> {
+        let first = self.user.get_or_init(|| user.clone());
+        if user.disconnected_at_ms > first.disconnected_at_ms && self.ends_at_disconnection.load(Ordering::Relaxed) {
+            self.was_refused.store(true, Ordering::Relaxed);
+            return Err(ConnectError::Refused(
+                "an operator has disconnected this user".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
     /// Logs in. Returns when the next login is due, or `None` if the session doesn't expire.
-    pub(crate) async fn log_in(&self, stream: &mut Stream, client_id: &str) -> Result<Option<Instant>, ConnectError> {
-        let outcome = self.exchange(stream, client_id).await;
-        if matches!(outcome, Err(ConnectError::Refused(_))) {
+    pub(crate) async fn log_in(
+        &self,
+        stream: &mut Stream,
+        host: &str,
+        client_id: &str,
+    ) -> Result<Option<Instant>, ConnectError> {
+        let outcome = self.exchange(stream, host, client_id).await;
+        let has_no_token = matches!(&outcome, Err(ConnectError::Token(error)) if error.is_refusal());
+        if has_no_token || matches!(outcome, Err(ConnectError::Refused(_))) {
             self.was_refused.store(true, Ordering::Relaxed);
         }
         outcome
     }
 
-    async fn exchange(&self, stream: &mut Stream, client_id: &str) -> Result<Option<Instant>, ConnectError> {
+    async fn exchange(
+        &self,
+        stream: &mut Stream,
+        host: &str,
+        client_id: &str,
+    ) -> Result<Option<Instant>, ConnectError> {
         let token = match &self.tokens {
             Some(tokens) => tokens.token().await?,
             None => Secret::default(),
@@ -128,6 +167,11 @@ impl SaslClient {
         exchange.handshake(self.login.mechanism()).await?;
         let began = Instant::now();
         match &self.login {
+            SaslLogin::Gssapi(_) => {
+                if let Some(tickets) = &self.tickets {
+                    exchange.present_ticket(tickets, host).await?;
+                }
+            }
             SaslLogin::Plain { user, password } => drop(exchange.authenticate(&plain::message(user, password)).await?),
             SaslLogin::Scram {
                 mechanism,
@@ -149,7 +193,14 @@ impl SaslClient {
                     .await?
                     .is_empty()
                 {
-                    exchange.authenticate(oauthbearer::ACKNOWLEDGEMENT).await?;
+                    let refusal = exchange.authenticate(oauthbearer::ACKNOWLEDGEMENT).await;
+                    if let TokenSource::Renewed(tokens) = &oauth.source.value {
+                        let advice = tokens.0.advice();
+                        return Err(ConnectError::Refused(format!(
+                            "the cluster has refused the token: {advice}"
+                        )));
+                    }
+                    refusal?;
                     return Err(SaslError::Malformed("the server reported an OAUTHBEARER error, then success").into());
                 }
             }
@@ -179,6 +230,19 @@ impl Exchange<'_> {
             other => format!("SaslHandshake was refused with {}", other.name()),
         };
         Err(ConnectError::Refused(reason))
+    }
+
+    /// The messages of GSSAPI (RFC 4752).
+    async fn present_ticket(&mut self, tickets: &Initiator, host: &str) -> Result<(), ConnectError> {
+        let initiation = tickets.begin(host).await?;
+        let reply = self.authenticate(&initiation.token).await;
+        if matches!(reply, Err(ConnectError::Refused(_))) {
+            tickets.on_refusal(host);
+        }
+        let context = tickets.finish(&initiation, &reply?)?;
+        let offer = self.authenticate(&[]).await?;
+        context.check_peer(&offer).map_err(KerberosError::from)?;
+        self.authenticate(&context.no_security_layer()).await.map(drop)
     }
 
     /// Sends one SASL message in a SaslAuthenticate request, and returns the server's SASL message.

@@ -7,7 +7,6 @@ use std::net::IpAddr;
 
 use access::Principal;
 
-use crate::nodes::has_cluster_action;
 use crate::{Authenticated, Images, NodeSecurity};
 
 impl NodeSecurity {
@@ -36,7 +35,7 @@ impl NodeSecurity {
             Err("klamm.cluster.secret is required, so clients need a login, and the node needs an authorizer")
         } else if !has_logged_in && peer.stores.is_some() {
             Err("the client has presented no certificate; the listener asks for one with ssl.client.auth=required")
-        } else if has_cluster_action(authorizer, &peer.principal, host, images) {
+        } else if peer.has_cluster_action(authorizer, host, images) {
             Ok(())
         } else {
             Err("a client without a login needs ClusterAction on the cluster")

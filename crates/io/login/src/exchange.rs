@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tokio::io::{AsyncRead, AsyncWrite};
+use sasl::SaslError;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
 use types::ErrorCode;
 use wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse};
 use wire::protocol::{Encodable, Message, StrBytes};
@@ -33,6 +34,8 @@ pub(crate) struct Exchange<'a> {
     request: Option<RequestHeader>,
     /// Whether SaslHandshake had version 0. SASL messages are then sent as frames without a Kafka header.
     is_bare: bool,
+    /// Whether the mechanism has no final message of the server. Only a SaslAuthenticate request is then still answered.
+    has_ended: bool,
 }
 
 impl<'a> Exchange<'a> {
@@ -42,6 +45,7 @@ impl<'a> Exchange<'a> {
             reader,
             request: None,
             is_bare: false,
+            has_ended: false,
         }
     }
 
@@ -100,15 +104,36 @@ impl<'a> Exchange<'a> {
         Ok(decode_body::<SaslAuthenticateRequest>(header.api_version, frame)?.auth_bytes)
     }
 
+    /// Reads a SASL message that must be empty. A [`FrameReader`] would refuse such a frame.
+    pub(crate) async fn receive_empty(&mut self) -> Result<(), Failure> {
+        let is_empty = match self.is_bare {
+            true => self.stream.read_u32().await? == 0,
+            false => self.receive().await?.is_empty(),
+        };
+        let malformed = SaslError::Malformed("the acknowledgement isn't empty");
+        is_empty.then_some(()).ok_or(malformed.into())
+    }
+
+    pub(crate) fn end_bare_messages(&mut self) {
+        self.has_ended = true;
+    }
+
     /// Sends a SASL message to the client. Only the last message of a login carries the session's `lifetime`.
-    pub(crate) async fn send(&mut self, message: &str, lifetime: Option<Duration>) -> Result<(), Failure> {
+    pub(crate) async fn send(
+        &mut self,
+        message: &(impl AsRef<[u8]> + Sync + ?Sized),
+        lifetime: Option<Duration>,
+    ) -> Result<(), Failure> {
         if self.is_bare {
-            return Ok(write_bare_frame(self.stream, message.as_bytes()).await?);
+            if !self.has_ended {
+                write_bare_frame(self.stream, message.as_ref()).await?;
+            }
+            return Ok(());
         }
         // A lifetime is sent as at least 1 ms, because 0 tells the client that its session never ends.
         let lifetime_ms = lifetime.map_or(0, |lifetime| lifetime.as_millis().max(1).try_into().unwrap_or(i64::MAX));
         let response = SaslAuthenticateResponse::default()
-            .with_auth_bytes(Bytes::copy_from_slice(message.as_bytes()))
+            .with_auth_bytes(Bytes::copy_from_slice(message.as_ref()))
             .with_session_lifetime_ms(lifetime_ms);
         self.respond(&response).await
     }

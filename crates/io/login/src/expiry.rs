@@ -26,6 +26,6 @@ impl Certificates for NodeSecurity {
                 ..Finding::default()
             })
         });
-        findings.collect()
+        findings.chain(self.provider_findings()).collect()
     }
 }

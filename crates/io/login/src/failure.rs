@@ -35,6 +35,8 @@ pub(crate) enum Failure {
     UnknownUser,
     #[error("the user has a credential only for {0}")]
     OtherScram(&'static str),
+    #[error(transparent)]
+    Kerberos(#[from] gssapi::KerberosError),
     #[error("the delegation token is unknown or expired, or delegation.token.secret.key is not set")]
     UnknownToken,
     #[error(transparent)]
@@ -44,6 +46,8 @@ pub(crate) enum Failure {
          the name to klamm.oauth.trusted.subjects"
     )]
     ReservedSubject(String),
+    #[error("the token of {0:?} was issued before an operator disconnected the user")]
+    Disconnected(String),
     #[error("Cannot change {0} during re-authentication")]
     Changed(&'static str),
     #[error("the login took too long")]

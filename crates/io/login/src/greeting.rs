@@ -77,7 +77,8 @@ impl NodeLogin for Greeter {
             Err(_) => {}
         }
         greeted.map_err(|error| {
-            if error.is_refusal() && self.refusals.is_due() {
+            let is_notable = error.is_refusal() || matches!(error, ConnectError::Kerberos(_));
+            if is_notable && self.refusals.is_due() {
                 tracing::warn!(address = %to, reason = error.to_string(), "failed to authenticate to another node");
             }
             io::Error::other(error.to_string())

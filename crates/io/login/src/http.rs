@@ -4,7 +4,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use access::Principal;
+use access::{Groups, Principal};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sasl::{Mechanism, SaslError, Secret};
@@ -15,6 +15,25 @@ use crate::credentials::Images;
 use crate::failure::{Failure, shortened};
 use crate::listener::{Attempt, SecuredListener};
 use crate::mechanisms::Check;
+
+/// The user of an HTTP request.
+#[derive(Debug)]
+pub struct HttpUser {
+    /// Its name.
+    pub principal: Principal,
+    /// The groups of its token.
+    pub token_groups: Groups,
+}
+
+impl From<Principal> for HttpUser {
+    /// A user without a token.
+    fn from(principal: Principal) -> Self {
+        Self {
+            principal,
+            token_groups: Groups::default(),
+        }
+    }
+}
 
 impl SecuredListener {
     /// The listener's certificate and its rules for those of clients. They follow each reload.
@@ -30,10 +49,10 @@ impl SecuredListener {
     }
 
     /// Checks an `Authorization` header: Basic for the users of PLAIN and SCRAM, or Bearer. A failure is logged.
-    pub async fn log_in_http(&self, header: &str, peer: IpAddr, images: &Images) -> Option<Principal> {
+    pub async fn log_in_http(&self, header: &str, peer: IpAddr, images: &Images) -> Option<HttpUser> {
         let mut attempt = Attempt::default();
         let login = async { contain(self.check_header(header, peer, images, &mut attempt)).await? };
-        let outcome = self.pending_http.run(peer, login).await.map(|name| Principal { name });
+        let outcome = self.pending_http.run(peer, login).await;
         if outcome.is_ok() {
             return outcome.ok();
         }
@@ -49,7 +68,7 @@ impl SecuredListener {
         peer: IpAddr,
         images: &Images,
         attempt: &mut Attempt,
-    ) -> Result<String, Failure> {
+    ) -> Result<HttpUser, Failure> {
         let (scheme, value) = header.split_once(' ').ok_or(Failure::HttpHeader)?;
         if scheme.eq_ignore_ascii_case("Bearer") {
             attempt.mechanism = Some(Mechanism::OAuthBearer);
@@ -62,13 +81,17 @@ impl SecuredListener {
             .ok_or(Failure::HttpHeader)?;
         (attempt.mechanism, attempt.user) = (Some(Mechanism::Plain), Some(shortened(user)));
         self.check_password(user, &Secret::new(password), peer, images).await?;
-        Ok(user.to_owned())
+        Ok(Principal { name: user.to_owned() }.into())
     }
 
-    async fn check_token(&self, token: &Secret, images: &Images) -> Result<String, Failure> {
+    async fn check_token(&self, token: &Secret, images: &Images) -> Result<HttpUser, Failure> {
         for offer in &self.offers {
             if let Check::OAuthBearer(validator) = &offer.check {
-                return Ok(self.validate_token(validator, token, images).await?.subject);
+                let valid = self.validate_token(validator, token, images).await?;
+                return Ok(HttpUser {
+                    token_groups: self.groups.of_oauth_token(&valid),
+                    principal: Principal { name: valid.subject },
+                });
             }
         }
         Err(Failure::Mechanism(Mechanism::OAuthBearer.name().to_owned()))
@@ -86,7 +109,7 @@ impl SecuredListener {
             match &offer.check {
                 Check::Plain(passwords) => listed = passwords.get(user),
                 Check::Scram(mechanism) => mechanisms.push(*mechanism),
-                Check::OAuthBearer(_) => {}
+                Check::OAuthBearer(_) | Check::Gssapi(_) => {}
             }
         }
         if listed == Some(password) {

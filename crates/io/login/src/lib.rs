@@ -23,6 +23,7 @@ mod failed_logins;
 mod failure;
 mod greeting;
 mod http;
+mod identity_provider;
 mod listener;
 mod mechanisms;
 mod metrics;
@@ -38,10 +39,13 @@ mod session;
 mod subjects;
 #[cfg(test)]
 mod tests;
+mod tickets;
+mod token_groups;
 
 pub use credentials::Images;
 pub use exchange::ApiVersions;
 pub use failed_logins::FailedLogins;
+pub use http::HttpUser;
 pub use listener::{Authenticated, SecuredListener};
 pub use metrics::LoginMetrics;
 pub use node_security::{NodeSecurity, SecurityError};

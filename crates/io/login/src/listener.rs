@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use access::Principal;
+use access::{Groups, Principal};
 use bytes::Bytes;
 use futures::FutureExt as _;
 use sasl::Mechanism;
@@ -27,6 +27,7 @@ use crate::pending::{DEADLINE, PendingLogins};
 use crate::reload::AcceptedWith;
 use crate::session::Session;
 use crate::subjects::ReservedNames;
+use crate::token_groups::GroupRules;
 
 /// The size limit of a SASL frame from a peer that says it is a node. It keeps the nodes' places small.
 const NODE_FRAME_BYTES_MAX: usize = 64 << 10;
@@ -46,6 +47,7 @@ pub struct SecuredListener {
     pub(crate) offers: Vec<Offer>,
     pub(crate) scram: ScramCredentials,
     pub(crate) reserved: Option<ReservedNames>,
+    pub(crate) groups: GroupRules,
     pub(crate) login_max_bytes: usize,
     pub(crate) failure_delay: Duration,
     pub(crate) pending: PendingLogins,
@@ -100,6 +102,15 @@ impl Authenticated {
     #[must_use]
     pub fn may_be_client(&self) -> bool {
         self.node_certificate != Some(Ok(()))
+    }
+
+    /// The groups of the peer's token.
+    #[must_use]
+    pub fn token_groups(&self) -> Arc<Groups> {
+        self.session
+            .as_ref()
+            .map(|session| session.token_groups())
+            .unwrap_or_default()
     }
 
     /// Whether the peer may manage delegation tokens. The peer must have authenticated itself, and not with a
@@ -252,9 +263,11 @@ impl SecuredListener {
             mechanism: offer.mechanism(),
             identity: proof.identity,
             user: proof.user,
+            token_groups: Arc::new(proof.token_groups),
             scram: proof.scram,
             token_id: proof.token_id,
             is_provisional: proof.is_provisional,
+            issued_at_ms: proof.issued_at_ms,
             ends_at: lifetime.and_then(|lifetime| Instant::now().checked_add(lifetime)),
             renewed_at: earlier.map(|_| began),
         })

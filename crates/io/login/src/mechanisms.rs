@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use client::scram_nonce;
 use config::security::{EnabledMechanism, Secret, Verifier};
-use oauth::{OAuthError, ValidToken, Validator};
+use gssapi::Acceptor;
+use oauth::{ValidToken, Validator};
 use sasl::scram::{ClientFirst, ScramMechanism};
 use sasl::{Mechanism, SaslError, oauthbearer, plain};
 
+use crate::SecurityError;
 use crate::credentials::Images;
 use crate::exchange::Exchange;
 use crate::failure::{Failure, shortened};
@@ -25,6 +27,7 @@ pub(crate) struct Offer {
 #[derive(Debug)]
 pub(crate) enum Check {
     Plain(BTreeMap<String, Secret>),
+    Gssapi(Box<Acceptor>),
     Scram(ScramMechanism),
     OAuthBearer(Box<Validator>),
 }
@@ -34,6 +37,8 @@ pub(crate) enum Check {
 pub(crate) struct Proof {
     /// The name of the client's principal.
     pub(crate) user: String,
+    /// The groups of the client's token.
+    pub(crate) token_groups: access::Groups,
     /// The mechanism of the SCRAM credential that the client was checked against, if any.
     pub(crate) scram: Option<ScramMechanism>,
     /// The identity of that credential, if the metadata has it.
@@ -42,6 +47,8 @@ pub(crate) struct Proof {
     pub(crate) token_id: Option<String>,
     /// Whether the user was checked against the configured users of a new cluster, because the node had no metadata.
     pub(crate) is_provisional: bool,
+    /// When the OAuth token was issued, if the client has logged in with one.
+    pub(crate) issued_at_ms: Option<i64>,
     /// The time at which the credential expires.
     pub(crate) expires_at_ms: Option<i64>,
     /// The server's final SASL message. The caller still has to send it to the client.
@@ -49,8 +56,9 @@ pub(crate) struct Proof {
 }
 
 impl Offer {
-    pub(crate) async fn start(enabled: &EnabledMechanism) -> Result<Self, OAuthError> {
+    pub(crate) async fn start(enabled: &EnabledMechanism) -> Result<Self, SecurityError> {
         let check = match &enabled.verifier {
+            Verifier::Gssapi(service) => Check::Gssapi(Box::new(Acceptor::new(service)?)),
             Verifier::Plain(passwords) => Check::Plain(passwords.clone()),
             Verifier::Scram(mechanism) => Check::Scram(*mechanism),
             Verifier::OAuthBearer(validation) => Check::OAuthBearer(Box::new(Validator::start(validation).await?)),
@@ -63,6 +71,7 @@ impl Offer {
 
     pub(crate) fn mechanism(&self) -> Mechanism {
         match self.check {
+            Check::Gssapi(_) => Mechanism::Gssapi,
             Check::Plain(_) => Mechanism::Plain,
             Check::Scram(mechanism) => Mechanism::Scram(mechanism),
             Check::OAuthBearer(_) => Mechanism::OAuthBearer,
@@ -81,6 +90,7 @@ impl SecuredListener {
     ) -> Result<Proof, Failure> {
         let message = exchange.receive().await?;
         match &offer.check {
+            Check::Gssapi(acceptor) => self.verify_ticket(acceptor, &message, exchange, attempt).await,
             Check::Plain(passwords) => {
                 let (user, password) = plain::parse(&message)?;
                 attempt.user = Some(shortened(user));
@@ -127,6 +137,7 @@ impl SecuredListener {
                 .filter(|token| token.expiry_timestamp_ms > self.clock.now().0)
                 .ok_or(Failure::UnknownToken)?;
             proof.user = token.owner.clone();
+            proof.token_groups = self.groups.of_delegation_token(&token.owner, &image);
             proof.token_id = Some(first.user.clone());
             proof.expires_at_ms = Some(token.expiry_timestamp_ms);
             self.scram.of_token(&first.user, mechanism).await?
@@ -165,7 +176,9 @@ impl SecuredListener {
                 Err(SaslError::AuthorizationId.into())
             }
             Ok(valid) => Ok(Proof {
+                token_groups: self.groups.of_oauth_token(&valid),
                 user: valid.subject,
+                issued_at_ms: Some(valid.issued_at_ms),
                 expires_at_ms: Some(valid.expires_at_ms),
                 ..Proof::default()
             }),
@@ -187,6 +200,9 @@ impl SecuredListener {
     ) -> Result<ValidToken, Failure> {
         let valid = validator.validate(token, self.clock.now().0).await?;
         self.check_subject(&valid.subject, images)?;
+        if images().disconnected_at_ms(&valid.subject) >= Some(valid.issued_at_ms) {
+            return Err(Failure::Disconnected(shortened(&valid.subject)));
+        }
         Ok(valid)
     }
 
@@ -202,7 +218,9 @@ impl SecuredListener {
 pub(crate) fn refusal_text(failure: &Failure, mechanism: Option<Mechanism>) -> String {
     match (failure, mechanism) {
         (Failure::Changed(_), _) => failure.to_string(),
-        (Failure::Bearer(_) | Failure::ReservedSubject(_), _) => oauthbearer::INVALID_TOKEN.to_owned(),
+        (Failure::Bearer(_) | Failure::Disconnected(_) | Failure::ReservedSubject(_), _) => {
+            oauthbearer::INVALID_TOKEN.to_owned()
+        }
         (Failure::Sasl(SaslError::AuthorizationId), _) => {
             "Authentication failed: Client requested an authorization id that is different from username".to_owned()
         }

@@ -23,6 +23,7 @@ use crate::nodes::NodeRules;
 use crate::pending::PendingLogins;
 use crate::reload::{Followed, Stores};
 use crate::subjects::ReservedNames;
+use crate::token_groups::GroupRules;
 
 /// A node's keystores, keys and logins, loaded at startup. The default has no TLS, SASL or authorization.
 #[derive(Debug, Default)]
@@ -41,7 +42,7 @@ pub struct NodeSecurity {
     pub(crate) followed: Mutex<Followed>,
     /// `None` in the default, which has no certificates.
     pub(crate) clock: Option<Arc<dyn Clock>>,
-    listeners: BTreeMap<String, Arc<SecuredListener>>,
+    pub(crate) listeners: BTreeMap<String, Arc<SecuredListener>>,
 }
 
 /// A security setting can't be used. The error message names the configuration key.
@@ -56,6 +57,9 @@ pub enum SecurityError {
     /// The keys of the OAuth identity provider can't be loaded.
     #[error(transparent)]
     OAuth(#[from] oauth::OAuthError),
+    /// A listener's keytab or another setting of Kerberos can't be used.
+    #[error(transparent)]
+    Kerberos(#[from] gssapi::KerberosError),
     /// The settings with which this node logs in to other nodes can't be used.
     #[error(transparent)]
     Login(#[from] client::ConnectError),
@@ -127,6 +131,14 @@ impl NodeSecurity {
         self.rules.authorizer.as_deref()
     }
 
+    /// Whether OAuth tokens carry groups, and this user could log in with one.
+    #[must_use]
+    pub fn may_have_token_groups(&self, user: &str, image: &metadata::MetadataImage) -> bool {
+        self.listeners
+            .values()
+            .any(|it| it.groups.may_have_token_groups(user, image))
+    }
+
     async fn add_listener(
         &mut self,
         config: &ServerConfig,
@@ -153,6 +165,7 @@ impl NodeSecurity {
             offers,
             scram: scram_credentials(config, name, settings),
             reserved: ReservedNames::of(config, name, settings),
+            groups: GroupRules::new(config, settings),
             login_max_bytes: settings.login_max_bytes,
             failure_delay: settings.failure_delay,
             pending: PendingLogins::new(self.metrics.waiting(name)),

@@ -10,7 +10,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Action, Operation, Principal, Requester, Resource, StandardAuthorizer};
+use access::{Action, Operation, Requester, Resource, StandardAuthorizer};
 use rpc::Permission;
 use sasl::scram::ScramCredential;
 use thiserror::Error;
@@ -73,6 +73,7 @@ impl NodeSecurity {
                 "refused an inter-node connection");
             return None;
         }
+        let token_groups = peer.token_groups();
         let Authenticated {
             stream,
             principal,
@@ -93,9 +94,14 @@ impl NodeSecurity {
         }
         let images = Arc::clone(images);
         let holds = move || {
+            let requester = Requester {
+                principal: &principal,
+                token_groups: &token_groups,
+                host: address.ip(),
+            };
             stores.as_ref().is_none_or(|stores| !stores.is_outdated())
                 && session.as_ref().is_none_or(|session| !session.is_revoked())
-                && has_cluster_action(authorizer.as_deref(), &principal, address.ip(), &images)
+                && has_cluster_action(authorizer.as_deref(), requester, &images)
         };
         Some((stream, Some(Box::new(holds))))
     }
@@ -131,24 +137,35 @@ impl NodeRules {
         if let (Some(Err(why)), None) = (&peer.node_certificate, &peer.session) {
             return Err(why.clone().map_or(NodeRefusal::NoCertificate, NodeRefusal::Certificate));
         }
-        if !has_cluster_action(self.authorizer.as_deref(), &peer.principal, host, images) {
+        if !peer.has_cluster_action(self.authorizer.as_deref(), host, images) {
             return Err(NodeRefusal::NotAllowed(peer.principal.name.clone()));
         }
         Ok(())
     }
 }
 
+impl Authenticated {
+    pub(crate) fn has_cluster_action(
+        &self,
+        authorizer: Option<&StandardAuthorizer>,
+        host: IpAddr,
+        images: &Images,
+    ) -> bool {
+        let requester = Requester {
+            principal: &self.principal,
+            token_groups: &self.token_groups(),
+            host,
+        };
+        has_cluster_action(authorizer, requester, images)
+    }
+}
+
 /// Whether the peer is a super user or has `ClusterAction` (NODE-1). Always true without an authorizer.
-pub(crate) fn has_cluster_action(
-    authorizer: Option<&StandardAuthorizer>,
-    principal: &Principal,
-    host: IpAddr,
-    images: &Images,
-) -> bool {
-    let Some(authorizer) = authorizer.filter(|authorizer| !authorizer.is_super_user(principal)) else {
+fn has_cluster_action(authorizer: Option<&StandardAuthorizer>, requester: Requester<'_>, images: &Images) -> bool {
+    let Some(authorizer) = authorizer.filter(|authorizer| !authorizer.is_super_user(requester.principal)) else {
         return true;
     };
-    let (image, requester) = (images(), Requester { principal, host });
+    let image = images();
     let action = Action {
         operation: Operation::ClusterAction,
         resource: Resource::CLUSTER,

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Groups;
 use bytes::Bytes;
 use metadata::CredentialIdentity;
 use sasl::Mechanism;
@@ -22,6 +23,8 @@ use crate::pending::DEADLINE;
 
 /// The shortest time between two re-authentications of a connection, as in Kafka.
 const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// How long after a session's end a fetch may still get records. A client can authenticate again only between requests.
+const LATE_RESPONSE_MAX: Duration = Duration::from_secs(5);
 
 /// The session of a SASL login.
 pub struct Session {
@@ -29,6 +32,7 @@ pub struct Session {
     pub(crate) images: Images,
     pub(crate) mechanism: Mechanism,
     pub(crate) user: String,
+    pub(crate) token_groups: Arc<Groups>,
     /// The mechanism of the SCRAM credential that the session depends on. A PLAIN login may have one, too.
     pub(crate) scram: Option<ScramMechanism>,
     /// That credential at the login, if the metadata had it.
@@ -37,6 +41,8 @@ pub struct Session {
     /// Whether the login happened before the node had metadata. Such a session ends when the metadata arrives, because
     /// the metadata may hold a different password for the user.
     pub(crate) is_provisional: bool,
+    /// When the session's OAuth token was issued.
+    pub(crate) issued_at_ms: Option<i64>,
     pub(crate) ends_at: Option<Instant>,
     pub(crate) renewed_at: Option<Instant>,
 }
@@ -47,8 +53,22 @@ impl Session {
     /// # Errors
     /// The session has expired, or its user or token is no longer valid. The caller must close the connection.
     pub fn check(&self) -> Result<(), &'static str> {
-        let reason = if self.ends_at.is_some_and(|at| at < Instant::now()) {
+        self.check_with_grace(Duration::ZERO)
+    }
+
+    /// Checks that a fetch which has waited may still get its records.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub fn check_late_response(&self) -> Result<(), &'static str> {
+        self.check_with_grace(LATE_RESPONSE_MAX)
+    }
+
+    fn check_with_grace(&self, grace: Duration) -> Result<(), &'static str> {
+        let reason = if self.ends_at.is_some_and(|at| at.elapsed() > grace) {
             "the session has expired, and the client didn't authenticate again"
+        } else if self.issued_at_ms.is_some() && (self.images)().disconnected_at_ms(&self.user) >= self.issued_at_ms {
+            "the token was issued before an operator disconnected the user"
         } else if self.is_revoked() {
             "the SCRAM user was deleted or has a new password, or the delegation token has expired"
         } else if self.mechanism == Mechanism::OAuthBearer
@@ -60,6 +80,12 @@ impl Session {
         };
         self.listener.metrics.count_ended_session(&self.listener.name);
         Err(reason)
+    }
+
+    /// The groups of the session's token. A re-authentication replaces them.
+    #[must_use]
+    pub fn token_groups(&self) -> Arc<Groups> {
+        Arc::clone(&self.token_groups)
     }
 
     /// Whether a SaslHandshake request would begin a re-authentication now. If not, it is handled as an ordinary

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use access::{Principal, WILDCARD};
 use config::ServerConfig;
-use config::security::{ClientAuth, ListenerSecurity, OAuthValidation, SaslLogin, Verifier};
+use config::security::{ClientAuth, ListenerSecurity, OAuthValidation, SaslLogin, SecurityConfig, Verifier};
 use metadata::MetadataImage;
 use sasl::scram::ScramMechanism;
 
@@ -33,13 +33,7 @@ impl ReservedNames {
         if !verifiers.any(|it| matches!(it, Verifier::OAuthBearer(OAuthValidation::Jwks(_)))) {
             return None;
         }
-        let mut configured = BTreeSet::from([Principal::anonymous().name]);
-        configured.extend(security.first_users.iter().map(|user| user.name.clone()));
-        for enabled in security.listeners.values().flat_map(|it| &it.mechanisms) {
-            if let Verifier::Plain(passwords) = &enabled.verifier {
-                configured.extend(passwords.keys().cloned());
-            }
-        }
+        let mut names = Self::of_node(security);
         let own = if config.listeners.controller_names.iter().any(|it| it == name) {
             security.to_controllers.sasl.as_ref()
         } else {
@@ -51,14 +45,26 @@ impl ReservedNames {
         };
         // Nodes that log in with tokens are super users, and their settings don't show their subjects.
         if !matches!(own, Some(SaslLogin::OAuthBearer(_))) {
-            configured.extend(authorizer.super_users.iter().cloned());
+            names.configured.extend(authorizer.super_users.iter().cloned());
+        }
+        Some(names)
+    }
+
+    /// The names that are reserved on every listener with signed tokens.
+    pub(crate) fn of_node(security: &SecurityConfig) -> Self {
+        let mut configured = BTreeSet::from([Principal::anonymous().name]);
+        configured.extend(security.first_users.iter().map(|user| user.name.clone()));
+        for enabled in security.listeners.values().flat_map(|it| &it.mechanisms) {
+            if let Verifier::Plain(passwords) = &enabled.verifier {
+                configured.extend(passwords.keys().cloned());
+            }
         }
         let mut tls = security.listeners.values().filter_map(|it| it.tls.as_ref());
-        Some(Self {
+        Self {
             configured,
             has_certificates: tls.any(|it| it.client_auth != ClientAuth::None),
             trusted: security.trusted_subjects.clone(),
-        })
+        }
     }
 
     pub(crate) fn check(&self, subject: &str, image: &MetadataImage) -> Result<(), Failure> {

@@ -2,12 +2,16 @@
 
 use std::fmt::Display;
 
+use config::security::NoToken;
+
 /// Why a token is invalid or unavailable. The text contains no token and no secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct OAuthError {
     text: String,
     is_refusal: bool,
+    /// The field `error` of the provider's response (RFC 6749, section 5.2).
+    pub(crate) code: Option<String>,
 }
 
 impl OAuthError {
@@ -29,12 +33,20 @@ impl OAuthError {
         Self {
             text: text.to_string(),
             is_refusal,
+            code: None,
         }
     }
 
     /// Prefixes the error's text with the configuration key or the URL that it is about.
     pub(crate) fn about(self, subject: impl Display) -> Self {
-        Self::new(format!("{subject}: {self}"), self.is_refusal)
+        let text = format!("{subject}: {self}");
+        Self { text, ..self }
+    }
+}
+
+impl From<OAuthError> for NoToken {
+    fn from(OAuthError { text, is_refusal, .. }: OAuthError) -> Self {
+        Self { text, is_refusal }
     }
 }
 

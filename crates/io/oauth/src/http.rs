@@ -21,14 +21,14 @@ pub(crate) const MAX_DOCUMENT_BYTES: usize = 1 << 20;
 pub(crate) struct Patience {
     /// The timeout of one request, from resolving the host to the end of the response.
     pub(crate) per_request: Duration,
-    /// How long the first download of the identity provider's keys (JWKS) is retried at startup.
+    /// How long a starting node waits for the identity provider's keys (JWKS).
     pub(crate) at_start: Duration,
 }
 
 impl Patience {
     pub(crate) const DEFAULT: Self = Self {
         per_request: Duration::from_secs(10),
-        at_start: Duration::from_secs(10),
+        at_start: Duration::from_secs(2),
     };
 }
 
@@ -64,10 +64,23 @@ impl Endpoint {
         self.send(Request::builder(), String::new()).await
     }
 
-    pub(crate) async fn post_form(&self, authorization: &Secret, form: &str) -> Result<Vec<u8>, OAuthError> {
-        let request = Request::builder()
-            .method("POST")
-            .header(AUTHORIZATION, authorization.expose());
+    /// Another URL of the same provider. It shares the loaded certificates, if there are any.
+    pub(crate) fn sibling(&self, url: &str, config: &TlsConfig) -> Result<Self, OAuthError> {
+        match url.parse::<Uri>() {
+            Ok(uri) if uri.scheme() == self.uri.scheme() => Ok(Self {
+                uri,
+                tls: self.tls.clone(),
+                timeout: self.timeout,
+            }),
+            _ => Self::new(url, config, Patience::DEFAULT),
+        }
+    }
+
+    pub(crate) async fn post_form(&self, authorization: Option<&Secret>, form: &str) -> Result<Vec<u8>, OAuthError> {
+        let mut request = Request::builder().method("POST");
+        if let Some(authorization) = authorization {
+            request = request.header(AUTHORIZATION, authorization.expose());
+        }
         self.send(
             request.header(CONTENT_TYPE, "application/x-www-form-urlencoded"),
             form.to_owned(),
@@ -126,14 +139,17 @@ impl Endpoint {
 /// Builds the error for a failed HTTP status. It quotes only the error code (RFC 6749) from the body, because the
 /// provider's description may repeat the credentials.
 fn status_error(status: StatusCode, body: &[u8]) -> OAuthError {
-    let detail = match &serde_json::from_slice::<Value>(body).unwrap_or_default()["error"] {
+    let body = serde_json::from_slice::<Value>(body).unwrap_or_default();
+    let detail = match &body["error"] {
         _ if status.is_redirection() => "; set the URL to which it redirects".to_owned(),
         code @ Value::String(_) => format!(" with the error {}", quote(code)),
         _ => String::new(),
     };
     let is_temporary =
         status.is_server_error() || matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS);
-    OAuthError::new(format!("the server answered {status}{detail}"), !is_temporary)
+    let mut error = OAuthError::new(format!("the server answered {status}{detail}"), !is_temporary);
+    error.code = body["error"].as_str().map(str::to_owned);
+    error
 }
 
 impl fmt::Display for Endpoint {

@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use config::security::ClaimPath;
 use serde_json::Value;
 
 use crate::OAuthError;
@@ -54,6 +55,11 @@ impl<'a> Jwt<'a> {
             other => other.as_str().into_iter().collect(),
         }
     }
+}
+
+/// The claim at `path`, or JSON null.
+pub(crate) fn claim_at<'a>(claims: &'a Value, path: &ClaimPath) -> &'a Value {
+    path.0.iter().fold(claims, |outer, name| &outer[name])
 }
 
 fn decode(part: &str) -> Option<Value> {

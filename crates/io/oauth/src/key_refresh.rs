@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use config::security::JwksConfig;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use types::Backoff;
 
 use crate::OAuthError;
@@ -20,6 +20,9 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// The upper limit of the refresh interval. It prevents an overflow in the timer.
 const MAX_INTERVAL: Duration = Duration::from_hours(24 * 365);
 const QUEUED_REQUESTS: usize = 1024;
+/// How long a login waits for a provider that is known to fail. It holds a place that other logins need meanwhile.
+const FAILING_WAIT: Duration = Duration::from_secs(2);
+const NO_KEYS: &str = "the JWKS has no key for signatures of type RSA, P-256, P-384 or Ed25519";
 
 /// A login's request to reread the identity provider's keys. The login waits until the refresh task drops this value.
 #[derive(Debug)]
@@ -32,37 +35,49 @@ struct Request {
 #[derive(Debug)]
 pub(crate) struct Keys {
     pub(crate) current: watch::Receiver<KeySet>,
+    /// Why the last read has brought no keys.
+    pub(crate) problem: watch::Receiver<Option<OAuthError>>,
     requests: mpsc::Sender<Request>,
 }
 
 impl Keys {
-    /// Reads the keys and starts the task that refreshes them. Like Kafka, it fails if it gets no keys.
+    /// Starts the task that reads the keys, and waits briefly for them. It fails only for a file, so that a node starts
+    /// while the provider is down.
     pub(crate) async fn start(config: &JwksConfig, patience: Patience) -> Result<Self, OAuthError> {
         let location = Location::new(&config.url.value, &config.tls, patience)?;
-        let mut result = read(&location).await;
-        // A failed read is retried, because the identity provider may be starting at the same time.
-        let begin = Instant::now();
-        let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
-        while result.as_ref().is_err_and(|error| !error.is_refusal()) && begin.elapsed() < patience.at_start {
-            sleep(backoff.next_pause()).await;
-            result = read(&location).await;
-        }
-        let keys = result?;
-        if keys.is_empty() {
-            return Err(
-                OAuthError::refusal("the JWKS has no key for signatures of type RSA, P-256, P-384 or Ed25519")
-                    .about(location),
-            );
-        }
-        let (publisher, current) = watch::channel(keys);
+        let is_file = matches!(location, Location::File(_));
+        let (publisher, current) = watch::channel(KeySet::default());
+        let (reporter, mut problem) = watch::channel(Some(OAuthError::unavailable("no response yet").about(&location)));
         let (requests, receiver) = mpsc::channel(QUEUED_REQUESTS);
         let interval = config.refresh.clamp(Duration::from_millis(1), MAX_INTERVAL);
-        tokio::spawn(run(location, interval, receiver, publisher));
-        Ok(Self { current, requests })
+        tokio::spawn(run(location, interval, receiver, publisher, reporter));
+        let _ = timeout(
+            if is_file { MAX_INTERVAL } else { patience.at_start },
+            problem.changed(),
+        )
+        .await;
+        let failure = problem.borrow().clone().filter(|_| is_file);
+        failure.map_or(
+            Ok(Self {
+                current,
+                problem,
+                requests,
+            }),
+            Err,
+        )
     }
 
     /// Reads the keys again, unless a token with an unknown `kid` has recently caused a read.
     pub(crate) async fn look_for_new(&self, now_ms: i64) {
+        let is_failing = self.problem.borrow().is_some();
+        let _ = timeout(
+            if is_failing { FAILING_WAIT } else { MAX_INTERVAL },
+            self.read_again(now_ms),
+        )
+        .await;
+    }
+
+    pub(crate) async fn read_again(&self, now_ms: i64) {
         let (_done, finished) = oneshot::channel();
         if self.requests.send(Request { now_ms, _done }).await.is_ok() {
             let _ = finished.await;
@@ -75,8 +90,9 @@ async fn run(
     interval: Duration,
     mut requests: mpsc::Receiver<Request>,
     keys: watch::Sender<KeySet>,
+    problem: watch::Sender<Option<OAuthError>>,
 ) {
-    let mut due = Instant::now() + interval;
+    let (mut due, mut backoff) = (Instant::now(), Backoff::new(Duration::from_millis(500), RETRY_INTERVAL));
     let mut last_request_ms = i64::MIN;
     loop {
         let request = match timeout_at(due, requests.recv()).await {
@@ -86,22 +102,30 @@ async fn run(
             Err(_) => None,
         };
         last_request_ms = request.as_ref().map_or(last_request_ms, |request| request.now_ms);
-        let wait = match read(&location).await {
+        let failure = match read(&location).await {
             Ok(new) => {
+                let failure = new.is_empty().then(|| OAuthError::refusal(NO_KEYS).about(&location));
                 keys.send_replace(new);
-                interval
+                failure
             }
-            Err(error) => {
-                tracing::warn!(
-                    %error, effect = "tokens are still verified with the old keys",
-                    "can't refresh the identity provider's keys (JWKS)"
-                );
-                // The read has failed, so release all logins that wait for new keys. Otherwise each of them would cause
-                // another read, which may take a whole timeout.
-                (0..requests.len()).for_each(|_| drop(requests.try_recv()));
-                interval.min(RETRY_INTERVAL)
-            }
+            Err(error) => Some(error),
         };
+        let mut wait = interval;
+        if let Some(error) = &failure {
+            let (effect, retry) = if keys.borrow().is_empty() {
+                ("logins with OAuth tokens are refused", backoff.next_pause())
+            } else {
+                ("tokens are still verified with the old keys", RETRY_INTERVAL)
+            };
+            tracing::warn!(%error, effect, "can't refresh the identity provider's keys (JWKS)");
+            wait = interval.min(retry);
+        }
+        problem.send_replace(failure.clone());
+        if failure.is_some() {
+            // The read has failed, so release all logins that wait for new keys. Otherwise each of them would cause
+            // another read, which may take a whole timeout.
+            (0..requests.len()).for_each(|_| drop(requests.try_recv()));
+        }
         due = Instant::now() + wait;
     }
 }

@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::{Algorithm, DecodingKey};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use crate::OAuthError;
 use crate::error::quote;
@@ -13,8 +14,12 @@ use crate::jwt::Jwt;
 const MAX_CANDIDATES: usize = 8;
 
 /// The keys of a JWKS that can verify signatures.
-#[derive(Debug)]
-pub(crate) struct KeySet(Vec<Key>);
+#[derive(Debug, Default)]
+pub(crate) struct KeySet {
+    keys: Vec<Key>,
+    /// `None` until the provider has answered.
+    pub(crate) read_at: Option<Instant>,
+}
 
 #[derive(Debug)]
 struct Key {
@@ -30,21 +35,24 @@ impl KeySet {
         let keys = document["keys"]
             .as_array()
             .ok_or_else(|| OAuthError::refusal("expected a JWKS: JSON with a list \"keys\""))?;
-        Ok(Self(keys.iter().filter_map(Key::parse).collect()))
+        Ok(Self {
+            keys: keys.iter().filter_map(Key::parse).collect(),
+            read_at: Some(Instant::now()),
+        })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.keys.is_empty()
     }
 
     pub(crate) fn has_id(&self, id: &Value) -> bool {
-        !id.is_null() && self.0.iter().any(|key| key.id == *id)
+        !id.is_null() && self.keys.iter().any(|key| key.id == *id)
     }
 
     pub(crate) fn verify(&self, jwt: &Jwt<'_>, algorithm: Algorithm) -> Result<(), OAuthError> {
         let id = &jwt.header["kid"];
         let fits = |key: &&Key| (id.is_null() || key.id == *id) && key.algorithms.contains(&algorithm);
-        let candidates: Vec<_> = self.0.iter().filter(fits).take(MAX_CANDIDATES).collect();
+        let candidates: Vec<_> = self.keys.iter().filter(fits).take(MAX_CANDIDATES).collect();
         if candidates.is_empty() {
             return Err(OAuthError::refusal(format!(
                 "the JWKS has no key for {algorithm:?} with the token's kid {}",

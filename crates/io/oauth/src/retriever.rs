@@ -1,11 +1,12 @@
 //! Gets the token with which a client or a node logs in.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use config::security::{Secret, Setting, TokenSource};
+use config::security::{KeptTokens, Secret, Setting, TokenSource};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -21,7 +22,7 @@ const RENEW_AT_PERCENT: i64 = 80;
 const DEFAULT_LIFETIME_MS: i64 = 60_000;
 /// The delay before a failed token request is retried, if no valid token is cached. Nodes reconnect quickly, and each
 /// login would otherwise send another request to the identity provider.
-const RETRY_MS: i64 = 1000;
+pub(crate) const RETRY_MS: i64 = 1000;
 
 /// Provides the OAuth tokens with which a client or a node logs in.
 #[derive(Debug)]
@@ -35,6 +36,8 @@ enum Source {
     Grant(Box<Grant>),
     File(PathBuf),
     Given(Secret),
+    SignIn,
+    Renewed(KeptTokens),
     Unsecured(unsecured::Options),
 }
 
@@ -66,6 +69,8 @@ impl Retriever {
         let source = match &setting.value {
             TokenSource::File(path) => Source::File(path.clone()),
             TokenSource::Given(token) => Source::Given(token.clone()),
+            TokenSource::SignIn(_) => Source::SignIn,
+            TokenSource::Renewed(tokens) => Source::Renewed(tokens.clone()),
             TokenSource::Unsecured(options) => {
                 unsecured::create(options, 0).map_err(named)?;
                 Source::Unsecured(options.clone())
@@ -96,8 +101,7 @@ impl Retriever {
 
     /// Returns a current token. A token from an identity provider is cached, but a token file is read each time.
     pub async fn token(&self) -> Result<Secret, OAuthError> {
-        self.token_at(UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as i64))
-            .await
+        self.token_at(now_ms()).await
     }
 
     pub(crate) async fn token_at(&self, now_ms: i64) -> Result<Secret, OAuthError> {
@@ -105,6 +109,13 @@ impl Retriever {
             Source::Grant(grant) => grant.token(now_ms).await.map_err(|error| error.about(&grant.endpoint)),
             Source::File(path) => from_file(path).await.map_err(|error| error.about(path.display())),
             Source::Given(token) => Ok(token.clone()),
+            Source::SignIn => Err(OAuthError::refusal(
+                "only a profile has the tokens of a sign-in: run `klamm login`, and name the profile with --profile",
+            )),
+            Source::Renewed(tokens) => {
+                let token = Arc::clone(&tokens.0).token().await;
+                return token.map_err(|error| OAuthError::new(error.text, error.is_refusal));
+            }
             Source::Unsecured(options) => unsecured::create(options, now_ms),
         };
         token.map_err(|error| error.about(&self.key))
@@ -151,30 +162,39 @@ impl Grant {
     }
 
     async fn request(&self, now_ms: i64) -> Result<Cached, OAuthError> {
-        let body = self.endpoint.post_form(&self.authorization, &self.form).await?;
+        let body = self.endpoint.post_form(Some(&self.authorization), &self.form).await?;
         let response: Value = serde_json::from_slice(&body).unwrap_or_default();
         let field = |name: &str| response[name].as_str().map(str::trim).filter(|token| !token.is_empty());
         let token = field("access_token")
             .or(field("id_token"))
             .ok_or_else(|| OAuthError::refusal("the response has no access_token"))?;
-        let by_claim = Jwt::parse(token)
-            .and_then(|jwt| jwt.time_ms("exp"))
-            .ok()
-            .flatten()
-            .map(|exp| exp - now_ms);
-        let by_response = response["expires_in"]
-            .as_i64()
-            .map(|seconds| seconds.saturating_mul(1000));
-        let lifetime_ms = by_claim
-            .into_iter()
-            .chain(by_response)
-            .min()
-            .unwrap_or(DEFAULT_LIFETIME_MS)
-            .max(RETRY_MS);
+        let lifetime_ms = lifetime_ms(token, &response, now_ms);
         Ok(Cached {
             token: Ok(Secret::new(token)),
             renew_at_ms: now_ms.saturating_add(lifetime_ms / 100 * RENEW_AT_PERCENT),
             expires_at_ms: now_ms.saturating_add(lifetime_ms),
         })
     }
+}
+
+pub(crate) fn now_ms() -> i64 {
+    UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as i64)
+}
+
+/// For how long a token from this response of the provider is valid.
+pub(crate) fn lifetime_ms(token: &str, response: &Value, now_ms: i64) -> i64 {
+    let by_claim = Jwt::parse(token)
+        .and_then(|jwt| jwt.time_ms("exp"))
+        .ok()
+        .flatten()
+        .map(|exp| exp - now_ms);
+    let by_response = response["expires_in"]
+        .as_i64()
+        .map(|seconds| seconds.saturating_mul(1000));
+    by_claim
+        .into_iter()
+        .chain(by_response)
+        .min()
+        .unwrap_or(DEFAULT_LIFETIME_MS)
+        .max(RETRY_MS)
 }

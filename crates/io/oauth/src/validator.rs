@@ -6,7 +6,7 @@ use crate::http::Patience;
 use crate::jwt::Jwt;
 use crate::key_refresh::Keys;
 use crate::unsecured::UnsecuredRules;
-use crate::{OAuthError, ValidToken, claims, key_set};
+use crate::{OAuthError, ValidToken, claims, key_set, strimzi};
 
 /// Checks the tokens of one listener.
 #[derive(Debug)]
@@ -19,8 +19,8 @@ enum Rules {
 }
 
 impl Validator {
-    /// Reads the identity provider's keys (JWKS) and starts a task that refreshes them. If the provider is unavailable,
-    /// the read is retried for 10 s before this call fails.
+    /// Reads the identity provider's keys (JWKS) and starts a task that refreshes them. Until a provider on the
+    /// network has sent keys, all tokens are refused.
     pub async fn start(validation: &OAuthValidation) -> Result<Self, OAuthError> {
         Self::start_with(validation, Patience::DEFAULT).await
     }
@@ -35,6 +35,32 @@ impl Validator {
                 Rules::Signed(config.clone(), keys)
             }
         }))
+    }
+
+    /// Why the last read of the provider's keys has failed, and what that means for logins.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        let Rules::Signed(_, keys) = &self.0 else {
+            return None;
+        };
+        let error = keys.problem.borrow().clone()?;
+        Some(if keys.current.borrow().is_empty() {
+            format!("{error}; logins with OAuth tokens are refused")
+        } else {
+            format!("{error}; tokens are still verified with the old keys")
+        })
+    }
+
+    /// Fails if the provider's keys can't be read now, or couldn't a moment ago.
+    pub async fn check_provider(&self, now_ms: i64) -> Result<(), OAuthError> {
+        let Rules::Signed(config, keys) = &self.0 else {
+            return Ok(());
+        };
+        if self.problem().is_some() {
+            keys.read_again(now_ms).await;
+        }
+        let problem = keys.problem.borrow().clone();
+        problem.map_or(Ok(()), |error| Err(error.about(&config.url.key)))
     }
 
     /// Checks the token's signature, then its claims. The call waits for the identity provider only if the token's key
@@ -53,7 +79,14 @@ impl Validator {
                 return Err(error);
             }
             keys.look_for_new(now_ms).await;
-            verify()?;
+            verify().map_err(|error| match self.problem() {
+                Some(problem) => OAuthError::refusal(format!("{error}; {problem}")),
+                None => error,
+            })?;
+        }
+        if let Some(rules) = &config.strimzi {
+            let read_at = keys.current.borrow().read_at;
+            strimzi::check_age_of_keys(read_at.map_or(std::time::Duration::MAX, |at| at.elapsed()), rules)?;
         }
         claims::check_signed(&jwt, config, now_ms)
     }

@@ -15,7 +15,8 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::Response;
 use http_server::{CertifiedUser, HttpListener, Peer, Refusal, is_fixed_host, read_body};
 use logging::RepeatedWarnings;
-use login::{Images, SecuredListener};
+use login::{HttpUser, Images, SecuredListener};
+use metadata::levels::Level;
 use rpc::proto::RegistryRequest;
 use subjects::{BODY_BYTES_MAX, Client};
 use tokio::time::Instant;
@@ -76,7 +77,7 @@ async fn handle(State(entrance): State<Arc<Entrance>>, request: Request) -> Resp
 impl Entrance {
     async fn answer(&self, head: &Parts, body: Body) -> Result<Answer, Answer> {
         let client = self.log_in(head).await;
-        let (principal, host) =
+        let (user, host) =
             client.ok_or_else(|| Answer::error(401, "log in as a user of the cluster, with HTTP Basic or Bearer"))?;
         if head.method != Method::GET && is_from_other_site(&head.headers) {
             return Err(Answer::error(403, "a page of another site can't change the registry"));
@@ -85,6 +86,17 @@ impl Entrance {
             let advice = "in a browser, use localhost or an IP address, or add this host name to klamm.console.hosts";
             return Err(Answer::error(403, advice));
         }
+        let restricted = restricted(self.registry.config.security.authorizer.as_ref(), &user, host);
+        let image = self.registry.image();
+        // The leader decides, and one of release 0.5 would ignore the DENY of a group.
+        if restricted.as_ref().is_some_and(|it| it.token_groups.is_some())
+            && image.level() < Level::USER_GROUPS
+            && image.acls().names_groups()
+        {
+            let advice = "tokens with groups need a finished upgrade: run `klamm cluster upgrade finish`";
+            return Err(Answer::error(403, advice));
+        }
+        drop(image);
         let memory = self.registry.memory();
         let body = read_body(body, BODY_BYTES_MAX, &memory).await?;
         let method = if head.method == Method::HEAD {
@@ -98,11 +110,11 @@ impl Entrance {
             method: method.to_owned(),
             target: special.map_or_else(|| target.to_owned(), |client| client.add_to(target)),
             body,
-            user: restricted(self.registry.config.security.authorizer.as_ref(), &principal, host),
+            user: restricted,
         };
         let Answer { status, body } = self.registry.respond(request).await;
-        if status == 403 && self.denials.is_due(&principal.name, Instant::now()) {
-            let (user, path) = (principal.name.as_str(), format!("{:.300}", head.uri.path()));
+        if status == 403 && self.denials.is_due(&user.principal.name, Instant::now()) {
+            let (user, path) = (user.principal.name.as_str(), format!("{:.300}", head.uri.path()));
             tracing::info!(user, %host, method, path, "the schema registry denied a request");
         }
         let body = memory.hold(body).map_err(Refusal::from)?;
@@ -129,17 +141,17 @@ impl Entrance {
     }
 
     /// As on Kafka's listeners, a certificate names the user only where there is no SASL.
-    async fn log_in(&self, head: &Parts) -> Option<(Principal, IpAddr)> {
+    async fn log_in(&self, head: &Parts) -> Option<(HttpUser, IpAddr)> {
         let Peer(host) = *head.extensions.get::<Peer>()?;
-        let principal = match (&self.users, head.extensions.get::<CertifiedUser>()) {
+        let user = match (&self.users, head.extensions.get::<CertifiedUser>()) {
             (Some(users), _) => {
                 let header = head.headers.get(AUTHORIZATION)?.to_str().ok()?;
                 users.log_in_http(header, host, &self.images).await?
             }
-            (None, Some(CertifiedUser(name))) => Principal { name: name.clone() },
-            (None, None) => Principal::anonymous(),
+            (None, Some(CertifiedUser(name))) => Principal { name: name.clone() }.into(),
+            (None, None) => Principal::anonymous().into(),
         };
-        Some((principal, host))
+        Some((user, host))
     }
 }
 

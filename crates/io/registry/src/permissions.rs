@@ -6,13 +6,18 @@ use std::net::IpAddr;
 
 use access::{Acls, Action, Operation, Principal, Requester, Resource, ResourceType, StandardAuthorizer};
 use config::security::AuthorizerConfig;
+use login::HttpUser;
+use metadata::proto::TokenGroups;
 use rpc::proto::RegistryUser;
 use subjects::Permission;
 
 /// The client, unless it may do everything.
 pub(crate) fn restricted(
     authorizer: Option<&AuthorizerConfig>,
-    principal: &Principal,
+    HttpUser {
+        principal,
+        token_groups,
+    }: &HttpUser,
     host: IpAddr,
 ) -> Option<RegistryUser> {
     let authorizer = authorizer.filter(|it| !it.super_users.contains(&principal.name))?;
@@ -20,6 +25,7 @@ pub(crate) fn restricted(
         name: principal.name.clone(),
         host: host.to_canonical().to_string(),
         allows_without_acl: authorizer.allows_without_acl,
+        token_groups: TokenGroups::of(token_groups),
     })
 }
 
@@ -32,11 +38,12 @@ pub(crate) fn permissions(acls: &Acls, user: Option<&RegistryUser>) -> impl Fn(P
             Principal {
                 name: user.name.clone(),
             },
+            TokenGroups::read(user.token_groups.as_ref()),
             user.host.parse::<IpAddr>().ok(),
         )
     });
     move |permission: Permission<'_>| {
-        let Some((authorizer, principal, host)) = &client else {
+        let Some((authorizer, principal, token_groups, host)) = &client else {
             return true;
         };
         let (operation, resource) = match permission {
@@ -45,7 +52,11 @@ pub(crate) fn permissions(acls: &Acls, user: Option<&RegistryUser>) -> impl Fn(P
                 return host.is_some_and(|host| {
                     authorizer.authorize_any(
                         acls,
-                        Requester { principal, host },
+                        Requester {
+                            principal,
+                            token_groups,
+                            host,
+                        },
                         Operation::Read,
                         ResourceType::Topic,
                     )
@@ -58,7 +69,15 @@ pub(crate) fn permissions(acls: &Acls, user: Option<&RegistryUser>) -> impl Fn(P
         let action = Action { operation, resource };
         host.is_some_and(|host| {
             authorizer
-                .decide(acls, Requester { principal, host }, action)
+                .decide(
+                    acls,
+                    Requester {
+                        principal,
+                        token_groups,
+                        host,
+                    },
+                    action,
+                )
                 .is_allowed()
         })
     }

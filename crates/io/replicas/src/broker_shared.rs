@@ -7,7 +7,7 @@ use arc_swap::ArcSwap;
 use config::{MemoryShare, ServerConfig};
 use metadata::MetadataImage;
 use storage::{DeletionTask, SharedPieces, TailBudget};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, mpsc, watch};
 use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 
 use crate::client_memory::ClientMemory;
@@ -47,6 +47,8 @@ pub struct BrokerShared {
     pub steady: Arc<dyn Clock>,
     /// The newest cluster metadata that this broker has applied.
     pub image: ArcSwap<MetadataImage>,
+    /// Changes when a user may have been disconnected. Idle connections wait for this, and not for each new image.
+    pub disconnections: watch::Sender<()>,
     /// Whether the metadata shows any replica in a full log directory. If none is, leaders skip the check that removes
     /// such replicas from the ISR (ISR-5).
     pub any_full: AtomicBool,
@@ -140,6 +142,15 @@ pub struct DiskQueues {
 const LIMIT_WARNING_SECONDS: u64 = 10;
 
 impl BrokerShared {
+    /// Makes `image` the current one, and returns the previous one.
+    pub fn swap_image(&self, image: &Arc<MetadataImage>) -> Arc<MetadataImage> {
+        let older = self.image.swap(Arc::clone(image));
+        if image.may_have_disconnected_since(&older) {
+            self.disconnections.send_replace(());
+        }
+        older
+    }
+
     /// Creates the state of a broker that hasn't registered yet, and the receivers of its queues.
     #[must_use]
     pub fn new(config: &ServerConfig, clock: Arc<dyn Clock>) -> (Arc<Self>, Queues) {
@@ -158,6 +169,7 @@ impl BrokerShared {
             steady: Arc::new(SteadyClock::starting_at(clock.now())),
             clock,
             image: ArcSwap::from_pointee(MetadataImage::new()),
+            disconnections: watch::Sender::new(()),
             peers: Peers::default(),
             follower_signs: FollowerSigns::default(),
             lag_time_max_ms: i64::try_from(config.replication.replica_lag_time_max.as_millis()).unwrap_or(i64::MAX),

@@ -16,7 +16,7 @@ use crate::proto::PeerHeader;
 
 /// A node's certificates.
 pub trait Certificates: std::fmt::Debug + Send + Sync {
-    /// The certificates that have expired, or expire soon.
+    /// The certificates that have expired, or expire soon, and the identity provider's keys that can't be loaded.
     fn findings(&self) -> Vec<Finding>;
 }
 

@@ -102,6 +102,18 @@ pub const CAVEAT_TAG: i32 = 10_710;
 /// In a topic of an OffsetCommit or AlterShareGroupOffsets request: the id that the topic must have.
 pub const EXPECTED_TOPIC_TAG: i32 = 10_420;
 
+/// In a DescribeCluster request, this tag has a `DisconnectCall` of `proto/controller.proto`. In the response, its value is
+/// the `DisconnectReply`.
+pub const DISCONNECT_TAG: i32 = 10_740;
+
+/// In an ApiVersions response to a client with `client::SOFTWARE_NAME` that has logged in: the time of its user's last
+/// disconnection as an INT64, or 0. The user's name follows in UTF-8.
+pub const OWN_USER_TAG: i32 = 10_741;
+
+/// In a DescribeCluster request, this tag has a `UserGroupsCall` of `proto/user_groups.proto`. In the response, its
+/// value is the `UserGroupsReply`.
+pub const USER_GROUPS_TAG: i32 = 10_731;
+
 /// In a DescribeCluster request, this tag has a `UsageCall` of `proto/usage.proto`. In the response, its value is the
 /// `UsageReply`.
 pub const USAGE_TAG: i32 = 10_440;
@@ -159,6 +171,8 @@ own_calls! {
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,
     EVENTS_TAG in DescribeClusterRequest: EventsCall => EventsReply,
     MISFITS_TAG in DescribeClusterRequest: MisfitsCall => MisfitsReply,
+    DISCONNECT_TAG in DescribeClusterRequest: DisconnectCall => DisconnectReply,
+    USER_GROUPS_TAG in DescribeClusterRequest: UserGroupsCall => UserGroupsReply,
     USAGE_TAG in DescribeClusterRequest: UsageCall => UsageReply,
     DRY_RUN_TAG in DescribeClusterRequest: DryRunCall => DryRunReply,
 }

@@ -278,7 +278,7 @@ impl NodeVariables {
         let own = login.and_then(|login| login.user.as_ref());
         for &mechanism in mechanisms
             .iter()
-            .filter(|mechanism| **mechanism != Mechanism::OAuthBearer)
+            .filter(|mechanism| !matches!(mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi))
         {
             let key = format!(
                 "listener.name.{listener}.{}.sasl.jaas.config",

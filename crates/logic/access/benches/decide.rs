@@ -4,7 +4,7 @@
 use std::net::Ipv4Addr;
 
 use access::{
-    Acl, Acls, Action, Operation, PatternType, Permission, Principal, Requester, Resource, ResourceType,
+    Acl, Acls, Action, Groups, Operation, PatternType, Permission, Principal, Requester, Resource, ResourceType,
     StandardAuthorizer,
 };
 use divan::Bencher;
@@ -50,6 +50,7 @@ fn decide(bencher: Bencher<'_, '_>, count: usize) {
         let (principal, acl) = &clients[turn];
         let requester = Requester {
             principal,
+            token_groups: Groups::none(),
             host: Ipv4Addr::LOCALHOST.into(),
         };
         let action = Action {

@@ -5,6 +5,7 @@ use std::fmt;
 use thiserror::Error;
 
 use crate::codes::coded_enum;
+use crate::groups::is_group_name;
 use crate::host::HostPattern;
 use crate::{Operation, Resource, ResourceType};
 
@@ -43,7 +44,7 @@ pub struct Acl {
     pub resource_type: ResourceType,
     /// Whether `resource_name` is a whole name or a prefix.
     pub pattern_type: PatternType,
-    /// `User:name` or `User:*`. A principal of another type matches no client.
+    /// `User:name`, `User:*` or `Group:name`. A principal of another type matches no client.
     pub principal: String,
     /// An IP address, a CIDR range or `*`. A host name matches no client, as in Kafka.
     pub host: String,
@@ -108,6 +109,19 @@ impl Acl {
     /// The principal's name, if its type is `User`.
     pub(crate) fn user(&self) -> Option<&str> {
         self.principal.strip_prefix("User:")
+    }
+
+    /// The principal's name, if it is a group.
+    #[must_use]
+    pub fn group(&self) -> Option<&str> {
+        self.principal.strip_prefix("Group:").filter(|name| is_group_name(name))
+    }
+
+    /// Whether one client could match the principals of both ACLs.
+    #[must_use]
+    pub fn may_share_client(&self, other: &Self) -> bool {
+        let has_many = |acl: &Self| acl.user() == Some(WILDCARD) || acl.group().is_some();
+        self.principal == other.principal || has_many(self) || has_many(other)
     }
 
     /// The prefix of the resource names that the ACL applies to, empty for `*`. `None` if it applies to only one name.

@@ -7,15 +7,30 @@ use std::sync::Arc;
 use imbl::OrdSet;
 
 use crate::tree::Node;
-use crate::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
+use crate::{Acl, AclFilter, Groups, Memberships, Operation, PatternType, Permission, ResourceType};
 
-/// A set of ACLs. A clone is a cheap snapshot: it shares the data, and later changes to the original don't affect it.
+/// A set of ACLs, with the stored groups of users. A clone is a cheap snapshot: it shares the data, and later changes
+/// to the original don't affect it.
 #[derive(Clone, Default)]
 pub struct Acls {
     all: OrdSet<Arc<Acl>>,
     by_principal: OrdSet<ByPrincipal>,
     /// An index of all ACLs for authorization, with one radix tree of resource names for each resource type.
     trees: Arc<[Node; ResourceType::VALUES.len()]>,
+    /// The number of ACLs whose principal is a group.
+    of_groups: usize,
+    memberships: Memberships,
+    version: AclsVersion,
+}
+
+/// Identifies one state of [`Acls`] in this process, without keeping its data.
+#[derive(Debug, Clone, Default)]
+pub struct AclsVersion(Arc<()>);
+
+impl PartialEq for AclsVersion {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
 }
 
 /// Sorts by principal first. The ACLs of one principal keep their usual order.
@@ -41,6 +56,8 @@ impl Acls {
             return false;
         }
         let acl = Arc::new(acl);
+        self.version = AclsVersion::default();
+        self.of_groups += usize::from(acl.group().is_some());
         Arc::make_mut(&mut self.trees)[position(acl.resource_type)].change(&acl, |entries| entries.insert(&acl));
         self.by_principal.insert(ByPrincipal(Arc::clone(&acl)));
         self.all.insert(acl);
@@ -50,9 +67,35 @@ impl Acls {
     /// Removes an ACL, if it exists.
     pub fn remove(&mut self, acl: &Acl) {
         if let Some(removed) = self.all.remove(acl) {
+            self.version = AclsVersion::default();
+            self.of_groups -= usize::from(acl.group().is_some());
             self.by_principal.remove(&ByPrincipal(removed));
             Arc::make_mut(&mut self.trees)[position(acl.resource_type)].change(acl, |entries| entries.remove(acl));
         }
+    }
+
+    /// Replaces the stored groups of a user.
+    pub fn set_groups(&mut self, user: &str, groups: impl IntoIterator<Item = String>) {
+        self.version = AclsVersion::default();
+        self.memberships.set(user, Groups::new(groups, false));
+    }
+
+    /// The stored groups of all users.
+    #[must_use]
+    pub fn memberships(&self) -> &Memberships {
+        &self.memberships
+    }
+
+    /// Whether the principal of any ACL is a group.
+    #[must_use]
+    pub fn names_groups(&self) -> bool {
+        self.of_groups > 0
+    }
+
+    /// Changes with each ACL and each stored group.
+    #[must_use]
+    pub fn version(&self) -> &AclsVersion {
+        &self.version
     }
 
     /// The number of ACLs.
@@ -70,7 +113,7 @@ impl Acls {
     /// Whether one set is an unchanged clone of the other. Cheaper than `==`.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.trees, &other.trees)
+        self.version == other.version
     }
 
     /// All ACLs in sorted order. ACLs with the same resource pattern are adjacent.
@@ -131,7 +174,7 @@ impl FromIterator<Acl> for Acls {
 
 impl PartialEq for Acls {
     fn eq(&self, other: &Self) -> bool {
-        self.is_same(other) || self.iter().eq(other.iter())
+        self.is_same(other) || (self.iter().eq(other.iter()) && self.memberships == other.memberships)
     }
 }
 
@@ -139,6 +182,7 @@ impl Eq for Acls {}
 
 impl fmt::Debug for Acls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.iter()).finish()
+        let members = self.memberships.starting_at("");
+        f.debug_set().entries(self.iter()).entries(members).finish()
     }
 }

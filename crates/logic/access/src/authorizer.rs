@@ -3,13 +3,15 @@
 // This crate must do no I/O, so it uses `core::net`. Unlike `std::net`, that module has no sockets.
 use core::net::IpAddr;
 
-use crate::{AclFilter, Acls, Operation, Permission, Principal, Resource, ResourceType, Verdict, WILDCARD};
+use crate::{AclFilter, Acls, Groups, Operation, Permission, Principal, Resource, ResourceType, Verdict, WILDCARD};
 
 /// The client that asks to perform an action.
 #[derive(Debug, Clone, Copy)]
 pub struct Requester<'a> {
     /// The client's identity.
     pub principal: &'a Principal,
+    /// The groups of the client's OAuth token. The [`Acls`] have those that are stored for its name.
+    pub token_groups: &'a Groups,
     /// The client's IP address.
     pub host: IpAddr,
 }
@@ -27,7 +29,7 @@ pub struct Action<'a> {
 /// resource. Kafka's `authorizeByResourceType` uses the same name.
 const UNUSED_NAME: &str = "hardcode";
 
-/// Authorizes actions with the same rules as Kafka's `StandardAuthorizer`.
+/// Authorizes actions with the same rules as Kafka's `StandardAuthorizer`, and also by groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StandardAuthorizer {
     super_users: Vec<String>,
@@ -54,7 +56,7 @@ impl StandardAuthorizer {
     /// Authorizes an action, using the ACLs on the resource's exact name, on its prefixes and on `*`. A matching DENY
     /// wins over any ALLOW.
     ///
-    /// It runs for every topic of a produce or fetch request, so it doesn't allocate.
+    /// It runs for every topic of a produce or fetch request, so it doesn't allocate for ACLs of users.
     pub fn decide<'a>(&self, acls: &'a Acls, requester: Requester<'_>, action: Action<'_>) -> Verdict<'a> {
         if self.is_super_user(requester.principal) {
             return Verdict::SuperUser;
@@ -65,15 +67,15 @@ impl StandardAuthorizer {
         };
         let tree = acls.tree(resource.resource_type);
         if let Some(literal) = tree.walk(resource.name, |prefixed| {
-            prefixed.apply(requester, operation, &mut verdict)
+            prefixed.apply(acls, requester, operation, &mut verdict)
         }) {
-            literal.apply(requester, operation, &mut verdict);
+            literal.apply(acls, requester, operation, &mut verdict);
         }
         verdict
     }
 
     /// Whether the client may perform the operation on at least one resource of the type, existing or not. This check
-    /// is Kafka's `authorizeByResourceType`. It scans only the ACLs of the client's user and of `User:*`.
+    /// is Kafka's `authorizeByResourceType`. It scans only the ACLs of the client's user, of its groups and of `User:*`.
     #[must_use]
     pub fn authorize_any(
         &self,
@@ -91,24 +93,32 @@ impl StandardAuthorizer {
         // name leaves the other names with that prefix allowed.
         let allows_prefix = |prefix| {
             let mut verdict = Verdict::NoMatch;
-            acls.tree(resource_type)
-                .walk(prefix, |prefixed| prefixed.apply(requester, operation, &mut verdict));
+            acls.tree(resource_type).walk(prefix, |prefixed| {
+                prefixed.apply(acls, requester, operation, &mut verdict)
+            });
             verdict.is_allowed()
         };
-        let filters = [requester.principal.name.as_str(), WILDCARD].map(|user| AclFilter {
-            resource_type: Some(resource_type),
-            principal: Some(format!("User:{user}")),
-            permission: Some(Permission::Allow),
-            ..AclFilter::default()
-        });
-        let mut granted = filters
-            .iter()
-            .flat_map(|filter| acls.matching(filter))
-            .filter(|acl| [operation, Operation::All].contains(&acl.operation));
-        allows_name(UNUSED_NAME)
-            || granted.any(|acl| match acl.prefix() {
-                Some(prefix) => allows_prefix(prefix),
-                None => allows_name(&acl.resource_name),
-            })
+        let is_granted_to = |principal| {
+            let filter = AclFilter {
+                resource_type: Some(resource_type),
+                principal: Some(principal),
+                permission: Some(Permission::Allow),
+                ..AclFilter::default()
+            };
+            acls.matching(&filter)
+                .filter(|acl| [operation, Operation::All].contains(&acl.operation))
+                .any(|acl| match acl.prefix() {
+                    Some(prefix) => allows_prefix(prefix),
+                    None => allows_name(&acl.resource_name),
+                })
+        };
+        let user = requester.principal.name.as_str();
+        let users = [user, WILDCARD].into_iter().map(|name| format!("User:{name}"));
+        let groups = [acls.memberships().of(user), requester.token_groups];
+        let groups = groups
+            .into_iter()
+            .flat_map(Groups::names)
+            .map(|name| format!("Group:{name}"));
+        allows_name(UNUSED_NAME) || users.chain(groups).any(is_granted_to)
     }
 }

@@ -10,6 +10,9 @@ mod authorizer;
 mod codes;
 mod entries;
 mod filter;
+#[cfg(test)]
+mod group_tests;
+mod groups;
 mod host;
 mod new_readers;
 mod operation;
@@ -22,9 +25,10 @@ mod tree;
 mod verdict;
 
 pub use acl::{Acl, InvalidAcl, NAME_BYTES_MAX, PatternType, Permission, WILDCARD};
-pub use acls::Acls;
+pub use acls::{Acls, AclsVersion};
 pub use authorizer::{Action, Requester, StandardAuthorizer};
 pub use filter::{AclFilter, PatternFilter};
+pub use groups::{GROUP_NAME_BYTES_MAX, GROUPS_MAX, Groups, Memberships};
 pub use operation::Operation;
 pub use principal::Principal;
 pub use resource::{Resource, ResourceType};

@@ -2,19 +2,24 @@
 //!
 //! The ACLs of both names divide all clients into few classes: by the users that they name, and by the edges of their
 //! address ranges. So one client of each class is enough to try.
+//!
+//! A token can have any groups. But at most two principals make a client a new reader: one that is allowed the new name,
+//! and one that is denied the old name. So single principals and such pairs are enough to try.
 
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::host::HostPattern;
 use crate::{
-    Acl, AclFilter, Acls, Action, Operation, PatternFilter, Principal, Requester, Resource, ResourceType,
-    StandardAuthorizer, WILDCARD,
+    Acl, AclFilter, Acls, Action, Groups, Operation, PatternFilter, Permission, Principal, Requester, Resource,
+    ResourceType, StandardAuthorizer, WILDCARD,
 };
+
+const EVERYONE: &str = "User:*";
 
 impl StandardAuthorizer {
     /// The principals that may read the topic `new` from an address from which they may not read `old`. `User:*` stands
-    /// for all users that no ACL of these topics names.
+    /// for all users that no ACL of these topics names. A group is listed if a member could be such a reader.
     #[must_use]
     pub fn new_readers(&self, acls: &Acls, old: &str, new: &str) -> Vec<String> {
         self.new_readers_on(acls, old, (self, acls), new)
@@ -29,37 +34,73 @@ impl StandardAuthorizer {
             pattern: PatternFilter::Match,
             ..AclFilter::default()
         });
-        let relevant: Vec<&Acl> = acls.matching(&of_old).chain(other.1.matching(&of_new)).collect();
-        let users: BTreeSet<&str> = relevant.iter().filter_map(|acl| acl.user()).chain([WILDCARD]).collect();
-        let gains = |user: &&str| {
+        let [on_old, on_new] =
+            [(acls, &of_old), (other.1, &of_new)].map(|(acls, filter)| Vec::from_iter(acls.matching(filter)));
+        let mut hosts_of: BTreeMap<&str, Vec<HostPattern>> = BTreeMap::from([(EVERYONE, vec![HostPattern::Any])]);
+        for acl in on_old.iter().chain(&on_new).filter(|acl| is_of_clients(acl)) {
+            let hosts = hosts_of.entry(acl.principal.as_str()).or_default();
+            hosts.extend(HostPattern::parse(&acl.host));
+        }
+        // Tries the client that has just these principals, of which at most one is a user.
+        let gains = |principals: &[&str]| {
+            let user = principals.iter().find_map(|it| it.strip_prefix("User:"));
             let principal = &Principal {
-                name: (*user).to_owned(),
+                name: user.unwrap_or(WILDCARD).to_owned(),
             };
+            let groups = principals.iter().filter_map(|it| it.strip_prefix("Group:"));
+            let token_groups = &Groups::new(groups.map(str::to_owned), false);
             let may_read = |(authorizer, acls): (&Self, &Acls), host, name| {
                 let action = Action {
                     operation: Operation::Read,
                     resource: Resource::topic(name),
                 };
-                authorizer
-                    .decide(acls, Requester { principal, host }, action)
-                    .is_allowed()
+                let requester = Requester {
+                    principal,
+                    token_groups,
+                    host,
+                };
+                authorizer.decide(acls, requester, action).is_allowed()
             };
-            let own = relevant
+            let stored = acls.memberships().of(&principal.name).names();
+            let stored = stored
                 .iter()
-                .filter(|acl| acl.user().is_some_and(|name| name == *user || name == WILDCARD));
-            let patterns = own
-                .filter_map(|acl| HostPattern::parse(&acl.host))
-                .chain([HostPattern::Any]);
-            patterns
+                .filter_map(|name| hosts_of.get(format!("Group:{name}").as_str()));
+            let own = principals.iter().chain([&EVERYONE]).filter_map(|it| hosts_of.get(*it));
+            own.chain(stored)
+                .flatten()
+                .copied()
                 .flat_map(edges)
                 .any(|host| may_read(other, host, new) && !may_read((self, acls), host, old))
         };
-        users
-            .into_iter()
-            .filter(gains)
-            .map(|user| format!("User:{user}"))
-            .collect()
+        let mut readers = BTreeSet::from_iter(hosts_of.keys().copied().filter(|principal| gains(&[*principal])));
+        let (allowed, kept) = (
+            about_reading(&on_new, Permission::Allow),
+            about_reading(&on_new, Permission::Deny),
+        );
+        for deny in about_reading(&on_old, Permission::Deny) {
+            let is_kept = |it: &&Acl| (&it.principal, &it.host) == (&deny.principal, &deny.host);
+            let escapes_by = |allow: &&Acl| {
+                deny.group().or(allow.group()).is_some() && gains(&[deny.principal.as_str(), allow.principal.as_str()])
+            };
+            if !kept.iter().any(is_kept) && allowed.iter().any(escapes_by) {
+                readers.insert(deny.principal.as_str());
+            }
+        }
+        readers.into_iter().map(str::to_owned).collect()
     }
+}
+
+fn is_of_clients(acl: &Acl) -> bool {
+    acl.user().or(acl.group()).is_some()
+}
+
+fn about_reading<'a>(acls: &[&'a Acl], permission: Permission) -> Vec<&'a Acl> {
+    let is_about =
+        |acl: &&Acl| acl.permission == permission && matches!(acl.operation, Operation::Read | Operation::All);
+    acls.iter()
+        .copied()
+        .filter(|acl| is_about(acl) && is_of_clients(acl))
+        .collect()
 }
 
 /// The first address of a range, and the first one after it.
@@ -86,7 +127,7 @@ fn edges(pattern: HostPattern) -> [IpAddr; 2] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{PatternType, Permission};
+    use crate::PatternType;
 
     /// Each line has a permission, a user, a topic and a host.
     fn new_readers(allows_without_acl: bool, lines: &[&str]) -> String {
@@ -99,7 +140,11 @@ mod tests {
                 } else {
                     Permission::Deny
                 },
-                principal: format!("User:{}", words[1]),
+                principal: if words[1].contains(':') {
+                    words[1].to_owned()
+                } else {
+                    format!("User:{}", words[1])
+                },
                 resource_name: words[2].to_owned(),
                 host: words[3].to_owned(),
                 resource_type: ResourceType::Topic,
@@ -125,5 +170,20 @@ mod tests {
             ""
         );
         assert_eq!(new_readers(true, &["allow ann old *"]), "User:*");
+    }
+
+    #[test]
+    fn a_member_of_a_group_can_be_a_new_reader() {
+        for (lines, expected) in [
+            (&["allow Group:a * *", "deny Group:b * *"][..], ""),
+            (&["allow Group:a old *", "allow Group:b new *"], "Group:b"),
+            (&["allow Group:a * *", "deny Group:b old *"], "Group:b"),
+            (&["allow Group:a * *", "deny Group:b old *", "deny Group:b new *"], ""),
+            (&["allow Group:a * *", "deny ann old 10.0.0.0/8"], "User:ann"),
+            (&["allow ann * *", "deny Group:b old *"], "Group:b"),
+            (&["allow ann * *", "deny bob old *"], ""),
+        ] {
+            assert_eq!(new_readers(false, lines), expected, "{lines:?}");
+        }
     }
 }

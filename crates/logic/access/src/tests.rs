@@ -96,6 +96,7 @@ fn compare(random: &mut StdRng, acls: &Acls, listed: &BTreeSet<Acl>, seed: u64) 
     let user = pick(random, &["ann", "an", "bob", "eve", "root"]);
     let requester = Requester {
         principal: &Principal { name: user.to_owned() },
+        token_groups: Groups::none(),
         host: ADDRESSES[address].parse().unwrap(),
     };
     let expected = |action: Action<'_>| user == "root" || naive(listed, user, address, action).unwrap_or(by_default);

@@ -24,6 +24,7 @@ mod dynamic;
 mod error;
 pub mod group_keys;
 mod host_limits;
+mod java_regex;
 mod key;
 mod listeners;
 pub mod metadata_version;
@@ -55,6 +56,7 @@ pub use durability::{MinIsr, RETENTION_GRACE_MS, USUAL_REPLICAS, changelog_grace
 pub use dynamic::{BrokerScope, validate_broker_config};
 pub use error::{ConfigError, ConfigErrors, Warning, shown_key};
 pub use host_limits::host_limits;
+pub use java_regex::{JavaRegex, Substitution};
 pub use key::{ConfigKey, ConfigType, DefaultValue, Support, UpdateMode};
 pub use listeners::{Endpoint, Listener, Listeners, SecurityProtocol};
 pub use nearest::nearest;

@@ -80,7 +80,7 @@ const INSTEAD: &[(&[&str], &str)] = &[
     ),
     (
         &["sasl.kerberos."],
-        "GSSAPI (Kerberos) isn't supported: use SCRAM, OAUTHBEARER or client certificates",
+        "a login gets a new Kerberos ticket with the keytab when it needs one: nothing needs to be set",
     ),
     (
         &["sasl.oauthbearer.assertion."],

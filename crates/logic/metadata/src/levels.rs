@@ -40,7 +40,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
     (
         "0.6",
-        "elections that know how current each log is, elections by a majority after a power cut, partitions that wait for a missing disk, idle producers on disk, and min.insync.replicas=2 for three replicas unless it is set",
+        "elections that know how current each log is, elections by a majority after a power cut, partitions that wait for a missing disk, idle producers on disk, groups of users, and min.insync.replicas=2 for three replicas unless it is set",
     ),
 ];
 
@@ -57,10 +57,14 @@ impl Level {
     pub const RECOVERY: Self = Self(5);
     /// From this level on, the metadata knows how current each replica is, and which records were deleted.
     pub const ELECTIONS: Self = Self(6);
+    /// From this level on, the metadata has the time of each user's last disconnection.
+    pub const DISCONNECTIONS: Self = Self(6);
     /// From this level on, a log may keep the states of idle producers in files of their own.
     pub const RETRIES: Self = Self(6);
     /// From this level on, an unset `min.insync.replicas` isn't stored, and depends on the partition's replicas.
     pub const COPIES: Self = Self(6);
+    /// From this level on, the metadata has the groups of users, and all nodes apply those of tokens.
+    pub const USER_GROUPS: Self = Self(6);
     /// From this level on, group coordinators ask leaders for log start offsets.
     pub const LOG_STARTS: Self = Self(6);
     /// `__consumer_offsets` has the partition count at which a group without commits began to read a topic.

@@ -3,7 +3,7 @@
 use core::net::{IpAddr, Ipv4Addr};
 use std::collections::BTreeSet;
 
-use access::{Action, Operation, Principal, Requester, Resource, StandardAuthorizer};
+use access::{Action, Groups, Operation, Principal, Requester, Resource, StandardAuthorizer};
 use config::ServerConfig;
 use config::security::Verifier;
 use sasl::scram::ScramMechanism;
@@ -29,6 +29,7 @@ pub fn locked_out_admin<'a>(
     let is_admin_at = |name: &str, host| {
         let requester = Requester {
             principal: &Principal { name: name.to_owned() },
+            token_groups: Groups::none(),
             host,
         };
         let action = Action {

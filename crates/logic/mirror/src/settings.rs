@@ -219,10 +219,11 @@ fn key_with_file(security: &ClientSecurity) -> Option<&str> {
     }
     let of_token = match &security.sasl {
         Some(SaslLogin::OAuthBearer(login)) => match &login.source.value {
-            TokenSource::File(_) => Some(login.source.key.as_str()),
+            TokenSource::File(_) | TokenSource::SignIn(_) | TokenSource::Renewed(_) => Some(login.source.key.as_str()),
             TokenSource::Endpoint { tls, .. } => of_stores(tls),
             TokenSource::Given(_) | TokenSource::Unsecured(_) => None,
         },
+        Some(SaslLogin::Gssapi(login)) => login.key_with_file(),
         Some(SaslLogin::Plain { .. } | SaslLogin::Scram { .. }) | None => None,
     };
     of_token.or_else(|| of_stores(security.tls.as_ref()?))
@@ -267,6 +268,15 @@ mod tests {
             ("replication.factor=0", "from 1 to"),
             ("ssl.truststore.location=trusted.jks", "opens no file"),
             ("ssl.ca.location=trusted.pem", "opens no file"),
+            ("sasl.mechanism=GSSAPI", "keytab.base64: a broker opens no file"),
+            (
+                "sasl.mechanism=GSSAPI\nsasl.kerberos.principal=a\nsasl.kerberos.keytab=/k",
+                "keytab: a broker opens no file",
+            ),
+            (
+                "sasl.mechanism=GSSAPI\nsasl.kerberos.principal=a\nsasl.kerberos.keytab.base64=BQI=",
+                "conf: a broker opens no file",
+            ),
         ] {
             let error = MirrorSettings::parse(&settings(&format!("{LOGIN}{line}"))).unwrap_err();
             assert!(error.to_string().contains(expected), "{error}");

@@ -11,15 +11,18 @@ pub enum Mechanism {
     Scram(ScramMechanism),
     /// The client presents a bearer token that an identity provider has issued.
     OAuthBearer,
+    /// The client presents a Kerberos ticket. The crate `kerberos` has the messages.
+    Gssapi,
 }
 
 impl Mechanism {
     /// All mechanisms.
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::Plain,
         Self::Scram(ScramMechanism::Sha256),
         Self::Scram(ScramMechanism::Sha512),
         Self::OAuthBearer,
+        Self::Gssapi,
     ];
 
     /// The mechanism with exactly this name.
@@ -35,6 +38,7 @@ impl Mechanism {
             Self::Plain => "PLAIN",
             Self::Scram(mechanism) => mechanism.name(),
             Self::OAuthBearer => "OAUTHBEARER",
+            Self::Gssapi => "GSSAPI",
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A node: its folder, its properties, and its process while it runs.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::TcpStream;
@@ -34,6 +35,7 @@ pub struct Node {
     binary: PathBuf,
     folder: PathBuf,
     process: ServerProcess,
+    variables: BTreeMap<String, String>,
     /// The hard limit of open files, if the node doesn't inherit it.
     pub(crate) open_files: Option<u64>,
 }
@@ -57,6 +59,7 @@ impl Node {
             binary: binary.to_owned(),
             folder,
             process: ServerProcess::new(format!("node {id}")),
+            variables: BTreeMap::new(),
             open_files: None,
         };
         node.write_properties(properties)?;
@@ -90,6 +93,11 @@ impl Node {
         properties.retain(|(other, _)| other != key);
         properties.push((key.to_owned(), value.to_owned()));
         self.write_properties(&properties)
+    }
+
+    /// Sets an environment variable. It applies from the next start.
+    pub fn set_variable(&mut self, name: &str, value: &str) {
+        self.variables.insert(name.to_owned(), value.to_owned());
     }
 
     /// Replaces the binary. It applies from the next start.
@@ -256,7 +264,7 @@ impl Node {
                 .arg(format!("{close}; ulimit -n {limit} && exec \"$0\" \"$@\""))
                 .arg(&self.binary);
         }
-        command.arg("server").arg(self.properties_path());
+        command.arg("server").arg(self.properties_path()).envs(&self.variables);
         command.env("RUST_BACKTRACE", "1").current_dir(&self.folder);
         self.process.start(&mut command, &self.log_path())
     }

@@ -17,11 +17,22 @@ pub(crate) fn addresses(list: &str) -> Vec<String> {
 
 /// Whether two lists have a server in common, and so name one cluster.
 pub fn share_an_address(one: &str, other: &str) -> bool {
-    let [one, other] = [one, other].map(|list| {
-        let plain = |address: String| address.to_lowercase().replace("localhost:", "127.0.0.1:");
-        Vec::from_iter(addresses(list).into_iter().map(plain))
-    });
-    one.iter().any(|address| other.contains(address))
+    let other = comparable(other);
+    comparable(one).iter().any(|address| other.contains(address))
+}
+
+/// Whether `all` has every server of `some`.
+pub fn are_among(some: &str, all: &str) -> bool {
+    let all = comparable(all);
+    comparable(some).iter().all(|address| all.contains(address))
+}
+
+fn comparable(list: &str) -> Vec<String> {
+    let plain = |address: String| match address.to_lowercase().strip_prefix("localhost:") {
+        Some(port) => format!("127.0.0.1:{port}"),
+        None => address.to_lowercase(),
+    };
+    addresses(list).into_iter().map(plain).collect()
 }
 
 /// Adds what is missing: `localhost` for an empty host, as in Java, and the port 9092, as in librdkafka.

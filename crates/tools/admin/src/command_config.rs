@@ -12,6 +12,7 @@ use crate::command_line::ANY_FILE;
 use crate::explain::explain;
 use crate::notices::note;
 use crate::schemas::is_registry_key;
+use crate::signed_in::ProfileTokens;
 
 /// The environment variable that names the properties file if `--command-config` isn't given.
 pub const VARIABLE: &str = "KLAMM_COMMAND_CONFIG";
@@ -30,6 +31,8 @@ pub struct CommandConfig {
     pub(crate) file: Option<Box<str>>,
     /// Whether an option has named the registry, so that the file or profile doesn't lead to it.
     pub(crate) has_registry_option: bool,
+    /// Set if the login uses the tokens of a profile.
+    pub(crate) tokens: Option<Box<ProfileTokens>>,
 }
 
 /// Reads the properties from `file`, or else from the file in `KLAMM_COMMAND_CONFIG`. Empty if neither is given.
@@ -71,6 +74,7 @@ impl CommandConfig {
             properties: properties.clone(),
             file: None,
             has_registry_option: false,
+            tokens: None,
         })
     }
 

@@ -12,7 +12,7 @@ use types::shell;
 pub(crate) const ANY_FILE: &str = "FILE";
 
 /// The commands that connect to no cluster, or have options of their own for it. A test compares both lists with clap.
-const WITHOUT_CLUSTER: [&str; 13] = [
+const WITHOUT_CLUSTER: [&str; 15] = [
     "bench machine",
     "bucket adopt",
     "bucket check",
@@ -22,19 +22,22 @@ const WITHOUT_CLUSTER: [&str; 13] = [
     "dev",
     "healthcheck",
     "links",
+    "login",
+    "logout",
     "profile",
     "quorum recover",
     "server",
     "version",
 ];
 /// The commands that have `--bootstrap-controller`.
-const FOR_CONTROLLERS: [&str; 6] = [
+const FOR_CONTROLLERS: [&str; 7] = [
     "acl",
     "cluster reassign",
     "cluster upgrade",
     "cluster versions",
     "config",
     "quorum",
+    "user groups",
 ];
 /// A line with one of these options needs no further cluster.
 const SETTLING: [&str; 4] = ["-b", "--bootstrap-server", "--bootstrap-controller", "--help"];

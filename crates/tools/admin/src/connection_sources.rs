@@ -11,6 +11,7 @@ use crate::command_config::{self, BOOTSTRAP_SERVERS, CommandConfig};
 use crate::command_line::ANY_FILE;
 use crate::connection::Connection;
 use crate::schemas::{URL, is_registry_key, name_registry, registry_properties};
+use crate::signed_in::ProfileTokens;
 
 impl Connection {
     /// The connection that a command's options describe, without the settings of the profile.
@@ -30,10 +31,18 @@ impl Connection {
     }
 
     /// Takes from a profile what the options leave open. `address` is the one that an option, a variable or a file names.
-    pub fn with_profile(mut self, name: &str, properties: &Properties, address: Option<&str>) -> Result<Self> {
+    pub fn with_profile(
+        mut self,
+        tokens: ProfileTokens,
+        properties: &Properties,
+        address: Option<&str>,
+    ) -> Result<Self> {
+        let name = tokens.profile.clone();
         let mut config = match self.command_config.take() {
             Some(given) => given,
-            None => CommandConfig::of(properties).with_context(|| format!("profile {name}"))?,
+            None => CommandConfig::of(properties)
+                .and_then(|config| config.signed_in(Some(tokens)))
+                .with_context(|| format!("profile {name}"))?,
         };
         let is_its_cluster =
             address.is_none_or(|it| share_an_address(it, properties.get(BOOTSTRAP_SERVERS).unwrap_or_default()));
@@ -46,6 +55,7 @@ impl Connection {
             .or_else(|| Some(properties.get(BOOTSTRAP_SERVERS)?.trim().to_owned()));
         self.profile = Some(name.into());
         self.command_config = Some(config);
+        self.check_address_of_tokens()?;
         Ok(self)
     }
 
@@ -61,11 +71,12 @@ impl Connection {
     /// Takes the settings for TLS, SASL and the registry out of the properties of `-X`. They override those of `--command-config`.
     pub fn take_security(&mut self, properties: &mut Vec<(String, String)>) -> Result<()> {
         // librdkafka goes there, so the command's own requests must, too.
-        if let Some((_, servers)) = properties
+        for (_, servers) in properties
             .iter()
-            .rfind(|(key, _)| key == BOOTSTRAP_SERVERS || key == "metadata.broker.list")
+            .filter(|(key, _)| key == BOOTSTRAP_SERVERS || key == "metadata.broker.list")
         {
             self.bootstrap_server = Some(servers.clone());
+            self.check_address_of_tokens()?;
             advice::refer_to(self);
         }
         let is_security = |key: &str| is_registry_key(key) || (key != BOOTSTRAP_SERVERS && command_config::reads(key));
@@ -89,7 +100,9 @@ impl Connection {
             bootstrap: before.bootstrap,
             file: before.file,
             has_registry_option: before.has_registry_option,
-            ..CommandConfig::of(&merged).context("-X")?
+            ..CommandConfig::of(&merged)
+                .and_then(|config| config.signed_in(before.tokens.map(|it| *it)))
+                .context("-X")?
         });
         advice::refer_to(self);
         Ok(())

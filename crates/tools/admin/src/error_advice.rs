@@ -122,12 +122,21 @@ fn advice(error: ErrorCode) -> Option<&'static str> {
         }
         ErrorCode::GroupSubscribedToTopic => "a member still subscribes to this topic: stop it first",
         ErrorCode::TopicDeletionDisabled => "the brokers run with delete.topic.enable=false",
-        ErrorCode::TopicAuthorizationFailed
-        | ErrorCode::GroupAuthorizationFailed
-        | ErrorCode::TransactionalIdAuthorizationFailed
-        | ErrorCode::ClusterAuthorizationFailed => {
-            "the cluster's ACLs don't allow this operation for this user: \
-             an administrator can find the reason with `klamm acl check`"
+        ErrorCode::TopicAuthorizationFailed => {
+            "the cluster's ACLs don't allow this operation for this user: an administrator can find the reason with \
+             `klamm acl check USER OPERATION --topic TOPIC --command-config ADMIN-FILE`"
+        }
+        ErrorCode::GroupAuthorizationFailed => {
+            "the cluster's ACLs don't allow this operation for this user: an administrator can find the reason with \
+             `klamm acl check USER OPERATION --group GROUP --command-config ADMIN-FILE`"
+        }
+        ErrorCode::TransactionalIdAuthorizationFailed => {
+            "the cluster's ACLs don't allow this operation for this user: an administrator can find the reason with \
+             `klamm acl check USER OPERATION --transactional-id ID --command-config ADMIN-FILE`"
+        }
+        ErrorCode::ClusterAuthorizationFailed => {
+            "the cluster's ACLs don't allow this operation for this user: an administrator can find the reason with \
+             `klamm acl check USER OPERATION --cluster --command-config ADMIN-FILE`"
         }
         ErrorCode::SecurityDisabled => "without authorizer.class.name on the nodes, every client may do everything",
         ErrorCode::NoReassignmentInProgress => "list the current reassignments with `klamm cluster reassign --list`",

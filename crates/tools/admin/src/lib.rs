@@ -12,6 +12,7 @@
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `share_consumer`: a member of a share group.
 //! * `connection_sources`, `command_config`, `client_properties`, `text_files`: a connection's settings and their files.
+//! * `signed_in`: the tokens of `klamm login` in a connection. `disconnect`: ends a user's connections.
 //! * `ambient`: the wall clock and the seed.
 //! * `notices`: notes and progress. `explain`, `printable`, `words`: the text of errors and findings.
 //! * `command_line`, `advice`: command lines that the user can paste, alone and in messages.
@@ -32,6 +33,7 @@ pub mod configs;
 pub mod connection;
 mod connection_sources;
 pub mod controllers;
+pub mod disconnect;
 pub mod dry_run;
 pub mod error_advice;
 pub mod explain;
@@ -52,6 +54,7 @@ pub mod record_json;
 pub mod rescue;
 pub mod schemas;
 pub mod share_consumer;
+pub mod signed_in;
 pub mod text_files;
 pub mod topics;
 pub mod transactions;

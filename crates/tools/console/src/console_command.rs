@@ -14,12 +14,13 @@ use terminal::connection_options::ConnectionArgs;
 use terminal::file_limit::raise_file_limit;
 use terminal::output::{note, write_line};
 use terminal::program::runtime;
+use terminal::provider_options::ProviderOptions;
 use terminal::registry_option::RegistryOption;
 use terminal::stop_signal::StopSignal;
 use tokio::time::timeout;
 use wire::{FrameError, NotKafka};
 
-use crate::server::{Access, Console, ConsoleSettings, DEFAULT_PORT};
+use crate::server::{Access, Console, ConsoleSettings, DEFAULT_PORT, SingleSignOn};
 
 const ACCESS_HELP: &str = "\
 If the brokers' listener has SASL, visitors sign in as users of the cluster. With credentials or a certificate in \
@@ -54,9 +55,14 @@ pub struct ConsoleArguments {
     /// The address or range, such as 10.0.0.0/8, of a proxy whose X-Forwarded-For is trusted
     #[arg(long = "proxy", value_name = "ADDRESS")]
     proxies: Vec<Subnet>,
-    /// Listen beyond loopback even without TLS or sign-in
+    /// Listen beyond loopback even without TLS or sign-in, and allow an identity provider without TLS
     #[arg(long)]
     insecure: bool,
+    #[command(flatten)]
+    provider: ProviderOptions,
+    /// The console's URL in browsers, to which the identity provider sends them back. Only needed behind a proxy
+    #[arg(long, requires = "issuer")]
+    url: Option<String>,
     #[command(flatten)]
     registry: RegistryOption,
     #[command(flatten)]
@@ -73,9 +79,17 @@ impl ConsoleArguments {
         let connection = self.cluster()?;
         let runtime = runtime()?;
         let access = runtime.block_on(access(&connection))?;
+        let client = self.provider.client(self.insecure)?;
+        ensure!(
+            client.is_none() || matches!(&access, Access::SignIn(offered) if offered.contains(&Mechanism::OAuthBearer)),
+            "--issuer needs a listener with OAUTHBEARER, and a console without a login of its own"
+        );
         let own_name = self.listen.iter().map(|endpoint| endpoint.host.clone());
         let settings = ConsoleSettings {
             may_write: self.write,
+            single_sign_on: client
+                .map(|it| SingleSignOn::new(&it, self.url.as_deref()))
+                .transpose()?,
             is_insecure: self.insecure,
             tls: self.server_tls()?,
             pem_files: self.pem_files(),
@@ -172,7 +186,8 @@ async fn access(connection: &Connection) -> Result<Access> {
     let servers = connection.each();
     ensure!(!servers.is_empty(), "no address in --bootstrap-server");
     let (names, _) = select_ok(servers.iter().map(|server| Box::pin(mechanisms(server)))).await?;
-    let known: Vec<Mechanism> = names.iter().filter_map(|name| Mechanism::named(name)).collect();
+    let known = names.iter().filter_map(|name| Mechanism::named(name));
+    let known: Vec<Mechanism> = known.filter(|it| *it != Mechanism::Gssapi).collect();
     if known.is_empty() && !names.is_empty() {
         bail!(
             "the listener offers only {}. The console signs in with SCRAM, PLAIN or OAUTHBEARER",

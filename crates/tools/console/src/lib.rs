@@ -27,4 +27,4 @@ mod viewer;
 mod visit;
 
 pub use console_command::ConsoleArguments;
-pub use server::{ANSWER_WITHIN, Access, Console, ConsoleSettings, DEFAULT_PORT, THREAD_NAME};
+pub use server::{ANSWER_WITHIN, Access, Console, ConsoleSettings, DEFAULT_PORT, SingleSignOn, THREAD_NAME};

@@ -78,7 +78,7 @@ impl ConnectionOptions {
             return Ok(connection);
         };
         let properties = profiles.read(&name)?;
-        connection.with_profile(&name, &properties, address)
+        connection.with_profile(profiles.tokens_of(&name, &properties)?, &properties, address)
     }
 }
 

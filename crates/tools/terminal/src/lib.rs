@@ -1,6 +1,7 @@
 //! What a command needs around the procedures of `admin`: its options, its output, its process and librdkafka.
 //!
 //! * `connection_options`, `registry_option`, `profiles`, `cluster_choice`: which cluster a command means.
+//! * `provider_options`, `token_file`: the identity provider, and the tokens of a profile.
 //! * `choices`, `duration`, `point_in_time`, `size`, `pair`: parsers for what users enter.
 //! * `output`, `progress`: tables, JSON, notes and errors, with control characters escaped.
 //! * `program`, `stop_signal`, `file_limit`: the tool's own process, with its signals and limits.
@@ -21,7 +22,9 @@ pub mod point_in_time;
 pub mod profiles;
 pub mod program;
 pub mod progress;
+pub mod provider_options;
 pub mod registry_option;
 pub mod relay;
 pub mod size;
 pub mod stop_signal;
+pub mod token_file;

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! ~/.config/klamm/profiles/NAME.properties   a client's properties, as for --command-config
+//! ~/.config/klamm/profiles/NAME.tokens       the tokens of `klamm login`
 //! ~/.config/klamm/profiles/chosen            the name of the profile that applies by default
 //! ```
 //!
@@ -22,14 +23,14 @@ use types::shell;
 use crate::output::note;
 
 /// The environment variable that names the profile if `--profile` isn't given.
-pub(crate) const VARIABLE: &str = "KLAMM_PROFILE";
+pub const VARIABLE: &str = "KLAMM_PROFILE";
 /// The key of a profile's address.
 pub const SERVERS: &str = "bootstrap.servers";
 const ENDING: &str = ".properties";
 const CHOSEN: &str = "chosen";
 
 /// The directory of a user's profiles.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Profiles {
     directory: PathBuf,
 }
@@ -111,10 +112,13 @@ impl Profiles {
     pub fn create(&self, name: &str, file: Option<&Path>, given: &[(String, String)]) -> Result<()> {
         let mut properties = file.map(read_properties).transpose()?.unwrap_or_default();
         properties.merge(given.iter().cloned().collect());
-        ensure!(
-            has_address(&properties),
-            "a profile needs an address: give -b HOST:PORT"
-        );
+        Self::prepare(&mut properties)?;
+        self.write(name, &properties)
+    }
+
+    /// Makes the paths in a new profile's properties absolute, and checks them. Returns them without placeholders.
+    pub fn prepare(properties: &mut Properties) -> Result<Properties> {
+        ensure!(has_address(properties), "a profile needs an address: give -b HOST:PORT");
         for (key, value) in properties.clone().iter() {
             if key.ends_with(".location") && Path::new(value.trim()).exists() {
                 let path = std::path::absolute(value.trim())?;
@@ -125,12 +129,13 @@ impl Profiles {
                 );
             }
         }
-        let (resolved, _) = config::resolve_providers(&properties, &admin::client_properties::Machine)?;
+        let (resolved, _) = config::resolve_providers(properties, &admin::client_properties::Machine)?;
         CommandConfig::of(&resolved)?;
-        self.write(name, &properties)
+        Ok(resolved)
     }
 
-    pub(crate) fn write(&self, name: &str, properties: &Properties) -> Result<()> {
+    /// Stores a profile whose properties have passed [`Self::prepare`].
+    pub fn write(&self, name: &str, properties: &Properties) -> Result<()> {
         let lines = properties
             .iter()
             .map(|(key, value)| format!("{}={}\n", escaped(key, true), escaped(value, false)));
@@ -143,6 +148,7 @@ impl Profiles {
         if self.chosen()?.as_deref() == Some(name) {
             self.choose(None)?;
         }
+        self.token_file(name, "")?.delete()?;
         fs::remove_file(&path).with_context(|| format!("can't delete {}", path.display()))
     }
 
@@ -163,7 +169,7 @@ impl Profiles {
         self.replace(&self.directory.join(CHOSEN), &format!("{}\n", name.unwrap_or_default()))
     }
 
-    fn replace(&self, path: &Path, text: &str) -> Result<()> {
+    pub(crate) fn replace(&self, path: &Path, text: &str) -> Result<()> {
         let draft = self.directory.join(format!(".{:016x}", rand::random::<u64>()));
         let write = || {
             DirBuilder::new().recursive(true).mode(0o700).create(&self.directory)?;

@@ -8,11 +8,13 @@
 //! ACCESS-3: each check reads the current metadata image. So deleting an ACL also affects the later checks of a request
 //! that is already waiting.
 
-use access::{Action, Operation, Resource, ResourceType, Rule, StandardAuthorizer, Verdict};
+use std::sync::Arc;
+
+use access::{Acls, Action, Groups, Operation, Requester, Resource, ResourceType, Rule, StandardAuthorizer, Verdict};
 use metadata::proto::ConfigResourceType;
 use types::ErrorCode;
 
-use super::audit_log::{AuditEntry, Purpose};
+use super::audit_log::{AuditEntry, AuditLog, Purpose};
 use super::controller_call::ApiError;
 use super::table::rules;
 use crate::clients::ClientConnection;
@@ -60,10 +62,13 @@ impl<'a> RequestAccess<'a> {
         let Some(rule) = self.rule(operation, resource_type) else {
             return false;
         };
-        let (image, requester) = (self.node.shared.image.load(), self.client.requester());
+        let image = self.node.shared.image.load();
+        let groups = self.token_groups(image.acls());
+        let requester = self.client.requester(groups.as_deref());
         authorizer.authorize_any(image.acls(), requester, operation, resource_type)
             || on_cluster(rule).is_some_and(|action| {
                 self.record(
+                    requester,
                     action,
                     authorizer.decide(image.acls(), requester, action),
                     Purpose::Named,
@@ -92,7 +97,9 @@ impl<'a> RequestAccess<'a> {
         let Some(authorizer) = &self.node.authorizer else {
             return operations.map(Operation::bit).sum();
         };
-        let (image, requester) = (self.node.shared.image.load(), self.client.requester());
+        let image = self.node.shared.image.load();
+        let groups = self.token_groups(image.acls());
+        let requester = self.client.requester(groups.as_deref());
         operations
             .filter(|&operation| {
                 authorizer
@@ -122,16 +129,35 @@ impl<'a> RequestAccess<'a> {
             return false;
         };
         let image = self.node.shared.image.load();
-        let decide = |action| (action, authorizer.decide(image.acls(), self.client.requester(), action));
+        let acls = image.acls();
+        // A permission on the cluster stands in for this API only, and other APIs share the remembered answers.
+        let remembers = acls.names_groups()
+            && rule.or_on_cluster.is_none()
+            && matches!(purpose, Purpose::Named)
+            && !AuditLog::shows_allowed();
+        if remembers && self.client.groups.was_allowed(acls, action) {
+            return true;
+        }
+        let groups = self.token_groups(acls);
+        let requester = self.client.requester(groups.as_deref());
+        let decide = |action| (action, authorizer.decide(acls, requester, action));
         let by_cluster = on_cluster(rule).map(decide).filter(|(_, verdict)| verdict.is_allowed());
         let (action, verdict) = by_cluster.unwrap_or_else(|| decide(action));
-        self.record(action, verdict, purpose)
+        if remembers && verdict.is_allowed() {
+            self.client.groups.note_allowed(acls, action);
+        }
+        self.record(requester, action, verdict, purpose)
+    }
+
+    /// The groups of the client's token, unless no ACL could match them.
+    fn token_groups(&self, acls: &Acls) -> Option<Arc<Groups>> {
+        acls.names_groups().then(|| self.client.groups.of_token())
     }
 
     /// Passes the authorizer's verdict to the audit log. Returns whether the verdict allows the action.
-    fn record(&self, action: Action<'_>, verdict: Verdict<'_>, purpose: Purpose) -> bool {
+    fn record(&self, requester: Requester<'_>, action: Action<'_>, verdict: Verdict<'_>, purpose: Purpose) -> bool {
         let entry = AuditEntry {
-            requester: self.client.requester(),
+            requester,
             api_key: self.api_key,
             action,
             verdict,

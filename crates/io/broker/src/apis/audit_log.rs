@@ -40,6 +40,11 @@ pub(super) struct AuditEntry<'a> {
 pub(crate) struct AuditLog(Mutex<(i64, HashSet<u64>)>);
 
 impl AuditLog {
+    /// Whether granted requests are logged, too.
+    pub(super) fn shows_allowed() -> bool {
+        tracing::enabled!(target: TARGET, tracing::Level::DEBUG)
+    }
+
     pub(super) fn record(&self, node: &NodeContext, entry: &AuditEntry<'_>, purpose: Purpose) {
         match purpose {
             Purpose::Filter => tracing::trace!(target: TARGET, "{entry}"),
@@ -69,7 +74,7 @@ impl AuditLog {
         if std::mem::replace(current, second) != second {
             seen.clear();
         }
-        let Requester { principal, host } = entry.requester;
+        let Requester { principal, host, .. } = entry.requester;
         let hash = seen
             .hasher()
             .hash_one((&principal.name, host, entry.api_key, entry.action));
@@ -80,9 +85,13 @@ impl AuditLog {
 impl fmt::Display for AuditEntry<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Action { operation, resource } = self.action;
+        let doubt = match self.requester.token_groups.is_incomplete() && !self.verdict.is_allowed() {
+            true => ", and the token's groups are missing or cut",
+            false => "",
+        };
         let line = format!(
             "Principal = User:{:.NAME_BYTES_MAX$} is {} operation = {} from host = {} \
-             on resource = {:?}:LITERAL:{:.NAME_BYTES_MAX$} for request = {} with resourceRefCount = 1 based on rule {}",
+             on resource = {:?}:LITERAL:{:.NAME_BYTES_MAX$} for request = {} with resourceRefCount = 1 based on rule {}{doubt}",
             self.requester.principal.name,
             if self.verdict.is_allowed() { "Allowed" } else { "Denied" },
             operation.name(),
@@ -112,6 +121,7 @@ mod tests {
         AuditEntry {
             requester: Requester {
                 principal,
+                token_groups: access::Groups::none(),
                 host: [127, 0, 0, 1].into(),
             },
             api_key: 1,

@@ -5,13 +5,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use access::{Principal, Requester};
-use metadata::proto::Origin;
+use access::{Groups, Principal, Requester};
+use metadata::proto::{Origin, TokenGroups};
 use parking_lot::Mutex;
 use replicas::{DeferredRecords, Reservation};
 use tokio::time::Instant;
 use types::TopicIdPartition;
 
+use super::client_groups::ClientGroups;
 use super::client_usage::UsageMeter;
 use super::{KnownDepartures, QuotaClient, SharedTimer};
 use crate::apis::{FetchTarget, RecentSession};
@@ -28,6 +29,10 @@ pub struct ClientConnection {
     pub port: u16,
     /// The client's identity.
     pub principal: Principal,
+    /// The groups of the client's token.
+    pub(crate) groups: ClientGroups,
+    /// The user's last disconnection before the connection began.
+    pub(crate) disconnected_at_ms: Option<i64>,
     /// Whether the client may manage delegation tokens. It must have authenticated, but not with a delegation token.
     pub may_use_tokens: bool,
     /// The connection's id, unique in this process.
@@ -87,6 +92,8 @@ impl ClientConnection {
             address: peer.ip(),
             port: peer.port(),
             principal: Principal::anonymous(),
+            groups: ClientGroups::default(),
+            disconnected_at_ms: None,
             may_use_tokens: false,
             id,
             opened: Instant::now(),
@@ -117,9 +124,10 @@ impl ClientConnection {
 
     /// The client's principal and address, for the authorizer.
     #[must_use]
-    pub fn requester(&self) -> Requester<'_> {
+    pub fn requester<'a>(&'a self, token_groups: Option<&'a Groups>) -> Requester<'a> {
         Requester {
             principal: &self.principal,
+            token_groups: token_groups.unwrap_or(Groups::none()),
             host: self.address,
         }
     }
@@ -129,6 +137,7 @@ impl ClientConnection {
         Origin {
             user: self.principal.name.clone(),
             host: self.address.to_canonical().to_string(),
+            token_groups: TokenGroups::of(&self.groups.of_token()),
         }
     }
 

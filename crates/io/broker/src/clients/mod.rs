@@ -1,6 +1,7 @@
 //! Per-client state: connections, quotas, usage, the metrics that clients push (KIP-714), and the brokers that clients must leave.
 
 mod client_connection;
+mod client_groups;
 mod client_quotas;
 mod client_telemetry;
 mod client_usage;

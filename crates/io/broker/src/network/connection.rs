@@ -20,6 +20,8 @@
 //! - CONN-10: Produce, Fetch and ShareFetch wait for their turn on the CPU ([`Turns`]). Other requests don't.
 //! - CONN-11: a request that has waited long for its turn is dropped if its client has gone. Otherwise a busy node would work
 //!   only for clients that have timed out. A producer with `acks=0` may leave at any time, so its batches are appended.
+//! - CONN-12: after its user was disconnected, a connection starts no request. Neither then, nor after the end of its
+//!   session, does a waiting fetch get records.
 
 use std::io;
 use std::net::SocketAddr;
@@ -38,6 +40,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use wire::messages::{ApiKey, ApiVersionsRequest, ProduceRequest};
 use wire::{FrameError, RequestHeader, decode_body, decode_header};
 
+use super::cutoff::{Cutoff, DISCONNECTED, disconnected};
 use super::dispatcher::Dispatcher;
 use super::in_flight::{DeepBytes, Done, InFlight, SHALLOW, Started};
 use super::incoming::{Incoming, NoRequest, Received, is};
@@ -89,6 +92,7 @@ pub(super) struct Connection {
     unappended: Option<Reservation>,
     /// The SASL session, if the client has logged in with SASL.
     pub(super) session: Option<Box<Session>>,
+    pub(super) cutoff: Option<Arc<Cutoff>>,
 }
 
 /// Why a connection ended.
@@ -124,6 +128,7 @@ impl Connection {
             client_id: None,
             unappended: None,
             session: None,
+            cutoff: None,
         }
     }
 
@@ -167,6 +172,7 @@ impl Connection {
         let mut idle = pin!(sleep_until(last_active + self.settings.max_idle));
         // The set polls its future only after that was woken.
         let mut stop = FuturesUnordered::from_iter([stopped(&mut shutdown)]);
+        let mut cut = FuturesUnordered::from_iter([disconnected(self.cutoff.clone())]);
         loop {
             // The broker responds to all requests in flight before it closes the connection.
             if let Some(end) = closing.take_if(|_| in_flight.is_empty()) {
@@ -186,6 +192,11 @@ impl Connection {
             let request = tokio::select! {
                 done = in_flight.next(has_appended), if !in_flight.is_empty() => {
                     let Some(mut done) = done else { continue };
+                    if matches!(done.started.api, "Fetch" | "ShareFetch")
+                        && let Some(reason) = self.reason_to_withhold()
+                    {
+                        return End::Session(reason);
+                    }
                     in_flight.join_ready(&mut done, |started| self.observe(started)).await;
                     if misdirected::is_stuck(done.started.api) && !self.client.address.to_canonical().is_loopback() {
                         closing.get_or_insert(End::Misdirected);
@@ -236,6 +247,10 @@ impl Connection {
                     last_active = Instant::now();
                     continue;
                 }
+                _ = cut.next(), if open => {
+                    closing = Some(End::Session(DISCONNECTED));
+                    continue;
+                }
                 _ = stop.next(), if open => {
                     closing = Some(End::Quiet("this node is stopping"));
                     continue;
@@ -248,7 +263,9 @@ impl Connection {
                     continue;
                 }
             };
-            if !may_start(&request, &in_flight) {
+            if self.is_disconnected() {
+                closing = Some(End::Session(DISCONNECTED));
+            } else if !may_start(&request, &in_flight) {
                 held = Some(request);
             } else if self.renews_session(&request.frame) {
                 let Some(session) = &mut self.session else { continue };
@@ -259,10 +276,21 @@ impl Connection {
                     Some(renewed) => **session = renewed,
                     None => return End::Quiet("the client failed to authenticate again"),
                 }
+                self.client.groups.set(session.token_groups());
             } else {
                 closing = self.start(request, &mut in_flight).await.err().or(closing);
             }
         }
+    }
+
+    fn is_disconnected(&self) -> bool {
+        self.cutoff.as_ref().is_some_and(|cutoff| cutoff.is_due())
+    }
+
+    /// Why a fetch must not be answered (CONN-12). Its client chooses how long it waits.
+    fn reason_to_withhold(&self) -> Option<&'static str> {
+        let disconnected = self.is_disconnected().then_some(DISCONNECTED);
+        disconnected.or_else(|| self.session.as_ref()?.check_late_response().err())
     }
 
     fn renews_session(&self, frame: &[u8]) -> bool {

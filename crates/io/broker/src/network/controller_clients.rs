@@ -19,6 +19,7 @@ use types::{Clock, MetadataOffset};
 use wire::{RequestHeader, ResponseFrame};
 
 use super::connection::{Connection, ConnectionSettings};
+use super::cutoff::Cutoff;
 use super::dispatcher::Dispatcher;
 use super::in_flight::DeepBytes;
 use super::turns::Turns;
@@ -102,7 +103,7 @@ impl ControllerClients {
         self.applied.send_modify(|applied| {
             let image = self.member.image();
             *applied = image.offset();
-            self.node.shared.image.store(image);
+            self.node.shared.swap_image(&image);
         });
     }
 
@@ -122,13 +123,17 @@ impl ControllerClients {
     /// Serves an admitted client until its connection ends.
     pub fn serve(self: &Arc<Self>, peer: Authenticated, listener: &str, address: SocketAddr) -> BoxFuture<'static, ()> {
         let mut client = self.new_client(listener, address);
+        client.groups.set(peer.token_groups());
+        client.disconnected_at_ms = self.node.shared.image.load().disconnected_at_ms(&peer.principal.name);
         client.principal = peer.principal;
         let dispatcher = Arc::new(ControllerDispatcher {
             clients: Arc::clone(self),
             stores: peer.stores,
         });
         let metrics = Arc::clone(&self.node.metrics);
+        let cutoff = Cutoff::new(&self.node.shared, &client);
         let mut connection = Connection::new(dispatcher, self.settings.clone(), metrics, client);
+        connection.cutoff = Some(cutoff);
         connection.session = peer.session;
         let _ = peer.stream.tcp().set_nodelay(true);
         let (source, sink) = tokio::io::split(peer.stream);

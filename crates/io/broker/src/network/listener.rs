@@ -32,6 +32,7 @@ use tokio::time::{sleep, timeout};
 
 use super::connection::{Connection, ConnectionSettings, remember_software, stopped};
 use super::connection_limits::{CreationRates, connection_limits};
+use super::cutoff::Cutoff;
 use super::dispatcher::BrokerDispatcher;
 use super::hung_appends::HungAppends;
 use super::in_flight::DeepBytes;
@@ -256,6 +257,7 @@ impl KafkaServer {
             return None;
         }
         client.may_use_tokens = peer.may_use_tokens();
+        client.groups.set(peer.token_groups());
         client.principal = peer.principal;
         let source = SharedStream(self.buffers.add(peer.stream));
         client.stream = Arc::downgrade(&source.0);
@@ -342,7 +344,7 @@ impl KafkaServer {
         &self,
         source: R,
         sink: W,
-        client: ClientConnection,
+        mut client: ClientConnection,
         session: Option<Box<Session>>,
         shutdown: watch::Receiver<bool>,
     ) where
@@ -357,12 +359,20 @@ impl KafkaServer {
             self.metrics.connections_of(&client.listener),
         ]
         .map(Counted::new);
+        client.disconnected_at_ms = self
+            .broker
+            .shared
+            .image
+            .load()
+            .disconnected_at_ms(&client.principal.name);
+        let cutoff = Cutoff::new(&self.broker.shared, &client);
         let mut connection = Connection::new(
             Arc::new(BrokerDispatcher(Arc::new(BrokerContext::clone(&self.broker)))),
             self.settings.clone(),
             Arc::clone(&self.metrics),
             client,
         );
+        connection.cutoff = Some(cutoff);
         connection.session = session;
         connection.run(source, sink, shutdown).await;
     }

@@ -7,6 +7,7 @@ mod client_streams;
 mod connection;
 mod connection_limits;
 mod controller_clients;
+mod cutoff;
 mod dispatcher;
 mod fair_line;
 mod hung_appends;

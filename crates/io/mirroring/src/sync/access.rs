@@ -103,7 +103,15 @@ pub(crate) fn find_fences(mirrors: &Mirrors, setup: &Setup, topics: &Pattern) ->
 /// Lists missing permissions on the source, users to create, and quotas that differ. It changes nothing.
 pub(crate) async fn compare_access(mirrors: &Mirrors, source: &Source) -> Result<Vec<MirrorFinding>, Refusal> {
     let (mut findings, image) = (Vec::new(), mirrors.image());
-    acls_to_copy(mirrors, source, &mut findings).await?;
+    let acls = acls_to_copy(mirrors, source, &mut findings).await?;
+    let is_of_group = |acl: &Acl| acl.group().is_some() && source.settings.acls.takes(&acl.principal);
+    if acls.iter().flatten().any(is_of_group) {
+        findings.push(note(
+            "ACLs of groups",
+            "they are copied, and apply to this cluster's members of these groups. The source's members aren't copied",
+            "before the clients move, check `klamm user groups` and klamm.oauth.groups.claim here",
+        ));
+    }
     if !source.settings.groups.excludes_all() && !source.shows_any_group().await? {
         let text = "the mirror's user may not describe all of them, and hidden groups aren't copied";
         findings.push(if source.settings.groups.takes(PROBE) {

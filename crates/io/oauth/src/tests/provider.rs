@@ -22,7 +22,7 @@ pub(super) const NOW: i64 = 1_800_000_000;
 pub(super) const NOW_MS: i64 = NOW * 1000;
 pub(super) const PATIENT: Patience = Patience {
     per_request: Duration::from_hours(1),
-    at_start: Duration::ZERO,
+    at_start: Duration::from_hours(1),
 };
 
 pub(super) fn setting<T>(value: T) -> Setting<T> {

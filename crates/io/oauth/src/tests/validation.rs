@@ -26,11 +26,13 @@ fn config(url: &str, tls: &TlsConfig) -> JwksConfig {
         subject_claim: "sub".into(),
         scope_claim: "scope".into(),
         clock_skew: Duration::from_secs(30),
+        strimzi: None,
     }
 }
 
 async fn start_with(config: JwksConfig, patience: Patience) -> Result<Validator, OAuthError> {
-    Validator::start_with(&OAuthValidation::Jwks(Box::new(config)), patience).await
+    let validator = Validator::start_with(&OAuthValidation::Jwks(Box::new(config)), patience).await?;
+    validator.check_provider(0).await.map(|()| validator)
 }
 
 async fn start(provider: &Provider) -> Result<Validator, OAuthError> {
@@ -223,7 +225,7 @@ async fn the_regular_refresh_drops_a_withdrawn_key() {
 }
 
 #[tokio::test]
-async fn a_start_without_keys_names_the_key_the_url_and_the_cause() {
+async fn a_check_without_keys_names_the_key_the_url_and_the_cause() {
     let provider = Provider::start("https").await;
     for (status, body, problem) in [
         (404, "", "/path: the server answered 404"),
@@ -261,21 +263,64 @@ async fn a_start_without_keys_names_the_key_the_url_and_the_cause() {
 }
 
 #[tokio::test]
-async fn the_start_waits_for_a_provider_that_is_starting() {
-    let provider = Provider::start("http").await;
+async fn a_start_needs_no_provider_and_refuses_tokens_until_it_has_keys() {
+    let (provider, key) = (Provider::start("http").await, Signer::new("a"));
     provider.answer(503, "");
-    let recover = async {
-        while provider.count() == 0 {
-            tokio::task::yield_now().await;
-        }
-        provider.publish(&[&Signer::new("a")]);
+    let validation = OAuthValidation::Jwks(Box::new(config(&provider.url, &provider.trust)));
+    let validator = Validator::start_with(&validation, PATIENT).await.unwrap();
+    let problem = validator.problem().unwrap();
+    assert!(problem.contains("503") && problem.ends_with("are refused"), "{problem}");
+    fails(validator.validate(&key.sign(&claims()), NOW_MS).await, "503");
+
+    provider.publish(&[&key]);
+    while validator.problem().is_some() {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    validator.validate(&key.sign(&claims()), NOW_MS).await.unwrap();
+}
+
+#[tokio::test]
+async fn strimzis_rules_name_the_user_and_check_the_type_and_the_age_of_the_keys() {
+    use config::security::{ClaimPath, StrimziRules, UserClaim};
+
+    let (provider, key) = (Provider::start("http").await, Signer::new("a"));
+    provider.publish(&[&key]);
+    let start = async |keys_lifetime| {
+        let user_claims = [("user.name", ""), ("sub", "client-")].map(|(path, prefix)| UserClaim {
+            path: ClaimPath::parse(path).unwrap(),
+            prefix: prefix.to_owned(),
+        });
+        let strimzi = Some(StrimziRules {
+            user_claims: user_claims.into(),
+            groups: None,
+            needs_bearer_type: true,
+            keys_lifetime,
+        });
+        start_with(
+            JwksConfig {
+                strimzi,
+                ..config(&provider.url, &provider.trust)
+            },
+            PATIENT,
+        )
+        .await
+        .unwrap()
     };
-    let patience = Patience {
-        at_start: Duration::MAX,
-        ..PATIENT
-    };
-    tokio::join!(start_with(config(&provider.url, &provider.trust), patience), recover)
-        .0
-        .unwrap();
-    assert!(provider.count() > 1);
+    let (validator, mut claims) = (start(Duration::MAX).await, claims());
+    fails(validator.validate(&key.sign(&claims), NOW_MS).await, "asks for Bearer");
+    claims["typ"] = json!("Bearer");
+    assert_eq!(
+        validator.validate(&key.sign(&claims), NOW_MS).await.unwrap().subject,
+        "client-alice"
+    );
+    claims["user"] = json!({ "name": "ann" });
+    assert_eq!(
+        validator.validate(&key.sign(&claims), NOW_MS).await.unwrap().subject,
+        "ann"
+    );
+    let expired = start(Duration::ZERO).await;
+    fails(
+        expired.validate(&key.sign(&claims), NOW_MS).await,
+        "oauth.jwks.expiry.seconds",
+    );
 }

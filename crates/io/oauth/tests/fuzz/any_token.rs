@@ -41,6 +41,7 @@ static LISTENER: LazyLock<Listener> = LazyLock::new(|| {
         subject_claim: "sub".into(),
         scope_claim: "scope".into(),
         clock_skew: Duration::from_secs(30),
+        strimzi: None,
     }));
     let unsigned = OAuthValidation::Unsecured([("unsecuredValidatorRequiredScope".into(), "r".into())].into());
     let runtime = Builder::new_current_thread().enable_all().build().unwrap();

@@ -201,7 +201,7 @@ impl MetadataPublisher {
     }
 
     async fn apply(&self, image: Arc<MetadataImage>, delta: &ImageDelta) {
-        let older = self.shared.image.swap(Arc::clone(&image));
+        let older = self.shared.swap_image(&image);
         self.shared.any_full.store(image.has_full_replicas(), Ordering::Release);
         self.shared.peers.on_image(&older, &image);
         if self.live.load(Ordering::Acquire) {

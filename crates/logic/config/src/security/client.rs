@@ -3,7 +3,7 @@
 use sasl::scram::ScramMechanism;
 use sasl::{Mechanism, Secret};
 
-use super::{OAuthLogin, TlsConfig};
+use super::{KerberosLogin, OAuthLogin, TlsConfig};
 
 /// The security of outgoing connections. The default is PLAINTEXT.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -37,6 +37,8 @@ pub enum SaslLogin {
     },
     /// OAUTHBEARER.
     OAuthBearer(OAuthLogin),
+    /// GSSAPI.
+    Gssapi(Box<KerberosLogin>),
 }
 
 impl SaslLogin {
@@ -47,6 +49,7 @@ impl SaslLogin {
             Self::Plain { .. } => Mechanism::Plain,
             Self::Scram { mechanism, .. } => Mechanism::Scram(*mechanism),
             Self::OAuthBearer(_) => Mechanism::OAuthBearer,
+            Self::Gssapi(_) => Mechanism::Gssapi,
         }
     }
 }

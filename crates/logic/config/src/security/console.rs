@@ -5,7 +5,7 @@
 use sasl::Mechanism;
 
 use super::view::View;
-use super::{ClientAuth, SecurityConfig, Subnet, TlsConfig};
+use super::{ClientAuth, OpenIdClient, OpenIdKeys, SecurityConfig, Subnet, TlsConfig};
 use crate::listeners::{Endpoint, Listener, Listeners, SecurityProtocol};
 use crate::server::ServerConfig;
 
@@ -34,6 +34,10 @@ pub struct ConsoleConfig {
     pub client_tls: Option<TlsConfig>,
     /// The mechanisms of that listener. Without any, there is no sign-in.
     pub mechanisms: Vec<Mechanism>,
+    /// `klamm.console.oidc.*`: where visitors sign in.
+    pub identity_provider: Option<OpenIdClient>,
+    /// `klamm.console.url`.
+    pub url: Option<String>,
 }
 
 impl ConsoleConfig {
@@ -58,6 +62,16 @@ impl ConsoleConfig {
             return None;
         }
         let enabled = secured.into_iter().flat_map(|own| &own.mechanisms);
+        let enabled = enabled.filter(|enabled| enabled.verifier.mechanism() != Mechanism::Gssapi);
+        if client.protocol.has_sasl() && enabled.clone().next().is_none() {
+            let message = format!(
+                "there is no console, because the listener {} has only Kerberos: name another in {CLIENT_LISTENER}, or \
+                 run klamm console --command-config FILE",
+                client.name
+            );
+            view.reader.doubtful(LISTENER, message);
+            return None;
+        }
         let hosts = view.reader.list("klamm.console.hosts");
         let config = Self {
             endpoint,
@@ -75,7 +89,13 @@ impl ConsoleConfig {
                 ..TlsConfig::default()
             }),
             mechanisms: enabled.map(|enabled| enabled.verifier.mechanism()).collect(),
+            identity_provider: OpenIdClient::read(view, OpenIdKeys::OF_CONSOLE),
+            url: view.given("klamm.console.url").map(|given| given.value.to_owned()),
         };
+        if config.identity_provider.is_some() && !config.mechanisms.contains(&Mechanism::OAuthBearer) {
+            let expected = format!("single sign-on needs OAUTHBEARER on the listener {}", client.name);
+            view.invalid_secret(OpenIdKeys::OF_CONSOLE.issuer, expected);
+        }
         if let Some(refusal) = config
             .exposure(client)
             .or_else(|| security.port_clash(&config.endpoint, node))
@@ -198,6 +218,21 @@ mod tests {
             ("localhost:4", "klamm.console.client.listener=c", "of the broker: A, B"),
             ("localhost:3", "", "klamm.http.listener has the port 3"),
             ("localhost:4", "klamm.console.proxies=::1,a", "an IP address"),
+            (
+                "localhost:4",
+                "klamm.console.oidc.issuer=https://a",
+                "klamm.console.oidc.client.id",
+            ),
+            (
+                "localhost:4",
+                "klamm.console.oidc.client.id=a",
+                "needs OAUTHBEARER on the listener B",
+            ),
+            (
+                "localhost:4",
+                "klamm.console.oidc.client.id=a\nklamm.console.oidc.parameters=a=b,redirect_uri=c",
+                "Klamm sets redirect_uri itself",
+            ),
             ("ftp://localhost:4", "", "expected host:port"),
         ] {
             let error = read(listener, more).unwrap_err();

@@ -30,6 +30,7 @@ pub fn login_module(mechanism: Mechanism) -> String {
         Mechanism::Plain => "plain.PlainLoginModule",
         Mechanism::Scram(_) => "scram.ScramLoginModule",
         Mechanism::OAuthBearer => "oauthbearer.OAuthBearerLoginModule",
+        Mechanism::Gssapi => return "com.sun.security.auth.module.Krb5LoginModule".to_owned(),
     };
     format!("{PACKAGE}{class}")
 }
@@ -52,10 +53,9 @@ impl Jaas {
             let section = Self::from_file(view, path).map_err(|error| view.reader.invalid(FILE_PROPERTY, path, error));
             jaas = section.ok()?.unwrap_or(jaas);
         }
-        // Drop the Kerberos module instead of reporting an error. Klamm doesn't support GSSAPI, but one JAAS section
-        // may configure it alongside other mechanisms.
+        // One JAAS section may configure Kerberos alongside other mechanisms, which don't depend on its module.
         jaas.modules
-            .retain(|module| !module.class.ends_with(".Krb5LoginModule"));
+            .retain(|module| mechanism == Mechanism::Gssapi || !module.class.ends_with(".Krb5LoginModule"));
         let built_in = Mechanism::ALL.map(login_module);
         if jaas.modules.iter().any(|module| !built_in.contains(&module.class)) {
             let expected = format!(
@@ -90,6 +90,12 @@ impl Jaas {
         Ok(Some(Self { origin, modules }))
     }
 
+    /// Whether there is a login module for this mechanism.
+    pub(super) fn has(&self, mechanism: Mechanism) -> bool {
+        let class = login_module(mechanism);
+        self.modules.iter().any(|module| module.class == class)
+    }
+
     /// The options whose names begin with `start`, from this mechanism's login modules. If several modules have the
     /// same option, the first module wins.
     pub(super) fn options(&self, mechanism: Mechanism, start: &str) -> BTreeMap<String, String> {
@@ -97,6 +103,18 @@ impl Jaas {
         let modules = self.modules.iter().rev().filter(|module| module.class == class);
         let options = modules.flat_map(|module| module.options.clone());
         options.filter(|(name, _)| name.starts_with(start)).collect()
+    }
+
+    /// A copy in which each login module has these options in place of its own.
+    pub(super) fn with_options(&self, options: BTreeMap<String, String>) -> Self {
+        let module = |own: &Module| Module {
+            class: own.class.clone(),
+            options: options.clone(),
+        };
+        Self {
+            origin: self.origin.clone(),
+            modules: self.modules.iter().map(module).collect(),
+        }
     }
 
     /// Reports which login module and `options` the mechanism needs.

@@ -38,6 +38,7 @@ impl<'a> View<'_, 'a> {
         let class = given
             .value
             .strip_prefix(PACKAGE)
+            .or_else(|| given.value.starts_with("io.strimzi.").then_some(given.value))
             .filter(|class| built_in.contains(class));
         if class.is_none() {
             self.invalid(

@@ -6,6 +6,7 @@
 mod changes;
 #[cfg(test)]
 mod changes_tests;
+mod claim_path;
 mod client;
 mod console;
 mod dynamic_secrets;
@@ -13,8 +14,10 @@ mod first_users;
 mod jaas;
 mod jaas_syntax;
 mod java;
+mod kerberos;
 mod node;
 mod oauth;
+mod openid;
 mod read_client;
 mod read_node;
 mod read_oauth;
@@ -23,6 +26,7 @@ mod read_tls;
 mod read_web;
 mod registry;
 mod review;
+mod strimzi;
 mod subnet;
 #[cfg(test)]
 mod tests;
@@ -31,15 +35,19 @@ mod view;
 
 pub use changes::needs_restart;
 pub(crate) use changes::{check_change, is_of_tls_listener, is_security_key};
+pub use claim_path::{ClaimPath, GroupsClaim};
 pub use client::{ClientSecurity, SaslLogin};
 pub use console::ConsoleConfig;
 pub use jaas::login_module;
+pub use kerberos::{KerberosCredentials, KerberosLogin, KerberosService, Keytab, Krb5Source};
 pub use node::{
     AuthorizerConfig, ClusterSecret, EnabledMechanism, FirstPassword, FirstUser, ListenerSecurity, SecurityConfig,
     TokenConfig, Verifier,
 };
 pub use oauth::{JwksConfig, OAuthLogin, OAuthValidation, TokenSource};
+pub use openid::{KeptTokens, NoToken, OpenIdClient, OpenIdKeys, TokenKeeper};
 pub use registry::RegistryConfig;
 pub use sasl::{Mechanism, Secret};
+pub use strimzi::{StrimziRules, UserClaim};
 pub use subnet::Subnet;
 pub use tls::{ClientAuth, Setting, Store, TlsConfig};

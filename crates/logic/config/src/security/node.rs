@@ -6,7 +6,7 @@ use std::time::Duration;
 use sasl::scram::{ScramCredential, ScramMechanism};
 use sasl::{Mechanism, Secret};
 
-use super::{ClientSecurity, ConsoleConfig, OAuthValidation, RegistryConfig, TlsConfig};
+use super::{ClientSecurity, ConsoleConfig, GroupsClaim, KerberosService, OAuthValidation, RegistryConfig, TlsConfig};
 
 /// The security settings of a node. The default has no TLS, SASL or authorization.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub struct SecurityConfig {
     pub plain_from_scram: bool,
     /// `klamm.oauth.trusted.subjects`: the super users and users with a password as which an OAuth token may log in.
     pub trusted_subjects: Vec<String>,
+    /// Whether OAuth tokens carry groups in this cluster: the node or one of its listeners names a claim for them.
+    pub has_token_groups: bool,
     /// The console's listener, and how it lets users in. `None` if the node serves no console.
     pub console: Option<Box<ConsoleConfig>>,
     /// The schema registry's listeners. Empty if the node serves no registry.
@@ -43,6 +45,8 @@ pub struct ListenerSecurity {
     pub tls: Option<TlsConfig>,
     /// The enabled mechanisms. SASL_PLAINTEXT and SASL_SSL have at least one, other protocols none.
     pub mechanisms: Vec<EnabledMechanism>,
+    /// Where the OAuth tokens of this listener have their groups.
+    pub groups_claim: Option<GroupsClaim>,
     /// `sasl.server.max.receive.size`: the largest frame that is accepted during a login.
     pub login_max_bytes: usize,
     /// `connection.failed.authentication.delay.ms`: the delay before a failed login is answered.
@@ -68,6 +72,8 @@ pub enum Verifier {
     Scram(ScramMechanism),
     /// The rules for validating OAuth tokens.
     OAuthBearer(OAuthValidation),
+    /// The keytab that decrypts Kerberos tickets.
+    Gssapi(Box<KerberosService>),
 }
 
 impl Verifier {
@@ -78,6 +84,7 @@ impl Verifier {
             Self::Plain(_) => Mechanism::Plain,
             Self::Scram(mechanism) => Mechanism::Scram(*mechanism),
             Self::OAuthBearer(_) => Mechanism::OAuthBearer,
+            Self::Gssapi(_) => Mechanism::Gssapi,
         }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sasl::Secret;
 
-use super::{Setting, TlsConfig};
+use super::{KeptTokens, OpenIdClient, Setting, StrimziRules, TlsConfig};
 
 /// How a listener validates the OAuth tokens of clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,6 +38,8 @@ pub struct JwksConfig {
     pub scope_claim: String,
     /// The allowed difference between the identity provider's clock and this node's.
     pub clock_skew: Duration,
+    /// The further rules of a listener that names Strimzi's handler. They replace `subject_claim`.
+    pub strimzi: Option<StrimziRules>,
 }
 
 /// How a client or a node logs in with an OAuth token.
@@ -69,6 +71,10 @@ pub enum TokenSource {
     File(PathBuf),
     /// The token itself, as a user has entered it in the console. It is never renewed.
     Given(Secret),
+    /// A person signs in at this provider. There is no token, unless a profile replaces this with [`Self::Renewed`].
+    SignIn(Box<OpenIdClient>),
+    /// The tokens of a person who has signed in.
+    Renewed(KeptTokens),
     /// An unsigned token, for development. The map has the `unsecuredLogin…` options of JAAS.
     Unsecured(BTreeMap<String, String>),
 }

@@ -1,7 +1,8 @@
 //! Reads a client's security settings. It accepts the key names of both Kafka's Java client and librdkafka.
 
+use super::kerberos::KEYTAB;
 use super::view::View;
-use super::{ClientSecurity, SaslLogin, TlsConfig};
+use super::{ClientSecurity, KerberosLogin, SaslLogin, TlsConfig};
 use crate::broker_keys::{broker_key, broker_keys};
 use crate::error::{ConfigErrors, Warning};
 use crate::listeners::SecurityProtocol;
@@ -13,6 +14,10 @@ use crate::without_effect::is_default;
 
 /// The supported security keys that only clients have, and brokers don't.
 const CLIENT_KEYS: &[&str] = &[
+    KEYTAB,
+    KerberosLogin::CONF_KEY,
+    KerberosLogin::KEYTAB_KEY,
+    KerberosLogin::PRINCIPAL_KEY,
     "sasl.mechanism",
     "sasl.mechanisms",
     "sasl.oauthbearer.client.id",

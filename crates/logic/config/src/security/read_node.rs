@@ -1,12 +1,13 @@
 //! Reads the security settings of a node. Keys that no listener uses aren't checked, and only cause a warning.
 
+use super::claim_path::GROUPS_CLAIM;
 use super::java::system_property;
 use super::read_sasl::enabled_mechanisms;
 use super::read_tls::JAVA_TRUSTSTORE;
 use super::view::View;
 use super::{
-    AuthorizerConfig, ClientSecurity, ClusterSecret, ConsoleConfig, ListenerSecurity, RegistryConfig, SecurityConfig,
-    TlsConfig, TokenConfig, review,
+    AuthorizerConfig, ClientSecurity, ClusterSecret, ConsoleConfig, GroupsClaim, ListenerSecurity, RegistryConfig,
+    SecurityConfig, TlsConfig, TokenConfig, review, strimzi,
 };
 use crate::ConfigKey;
 use crate::broker_keys::broker_key;
@@ -36,7 +37,7 @@ impl SecurityConfig {
             if is_secured || config.authorizer.is_some() {
                 view.class(
                     "principal.builder.class",
-                    &["authenticator.DefaultKafkaPrincipalBuilder"],
+                    &["authenticator.DefaultKafkaPrincipalBuilder", strimzi::PRINCIPAL_BUILDER],
                 );
             }
             if is_secured {
@@ -56,6 +57,8 @@ impl SecurityConfig {
             let key = "sasl.mechanism.controller.protocol";
             config.to_controllers = config.to_nodes(view, name, listeners.controller_protocol, key);
         }
+        config.has_token_groups =
+            view.given(GROUPS_CLAIM).is_some() || config.listeners.values().any(|it| it.groups_claim.is_some());
         config.read_first_users(view);
         config.console = ConsoleConfig::read(view, node, &config).map(Box::new);
         RegistryConfig::read_all(view, node, &mut config);
@@ -113,7 +116,8 @@ fn listener_security(view: &mut View<'_, '_>, listener: &Listener) -> ListenerSe
     if let Some(given) = view.given(size_key).filter(|_| login_max_bytes == 0) {
         view.invalid(&given, "must be at least 1");
     }
-    ListenerSecurity {
+    let mut security = ListenerSecurity {
+        groups_claim: None,
         tls: listener
             .protocol
             .has_tls()
@@ -125,7 +129,9 @@ fn listener_security(view: &mut View<'_, '_>, listener: &Listener) -> ListenerSe
         },
         login_max_bytes,
         failure_delay: view.get("connection.failed.authentication.delay.ms", Reader::milliseconds),
-    }
+    };
+    security.groups_claim = GroupsClaim::read(view, &security.mechanisms);
+    security
 }
 
 fn authorizer(view: &mut View<'_, '_>) -> Option<AuthorizerConfig> {

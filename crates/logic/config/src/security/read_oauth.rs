@@ -8,7 +8,9 @@ use sasl::Secret;
 use super::jaas::Jaas;
 use super::java::system_property;
 use super::view::View;
-use super::{JwksConfig, OAuthLogin, OAuthValidation, Setting, TlsConfig, TokenSource};
+use super::{
+    JwksConfig, OAuthLogin, OAuthValidation, OpenIdClient, OpenIdKeys, Setting, TlsConfig, TokenSource, strimzi,
+};
 use crate::reader::Reader;
 use crate::sources::properties::Properties;
 use crate::value;
@@ -32,6 +34,9 @@ impl OAuthValidation {
     /// Reads how a listener validates OAuth tokens. `handler` is the configured class of the server's callback handler.
     /// Returns `None` after reporting an error, or if the settings ask for neither signed nor unsigned tokens.
     pub(super) fn read(view: &mut View<'_, '_>, jaas: &Jaas, handler: Option<&str>) -> Option<Self> {
+        if handler == Some(strimzi::HANDLER) {
+            return strimzi::read(view, jaas).map(|config| Self::Jwks(Box::new(config)));
+        }
         let validator = view.class("sasl.oauthbearer.jwt.validator.class", VALIDATORS);
         if let Some(url) = url(view, JWKS_URL) {
             return Some(Self::Jwks(Box::new(jwks(view, jaas, url))));
@@ -100,6 +105,7 @@ fn jwks(view: &mut View<'_, '_>, jaas: &Jaas, url: Setting<&str>) -> JwksConfig 
         audiences: view.list(AUDIENCE).value,
         accepts_any_audience,
         clock_skew: Duration::from_secs(skew.unwrap_or_default().into()),
+        strimzi: None,
     }
 }
 
@@ -115,7 +121,13 @@ impl OAuthLogin {
             return None;
         }
         view.class(key, RETRIEVERS);
-        let source = if let Some(url) = url(view, TOKEN_URL) {
+        let is_client = view.listener.is_none();
+        let source = if is_client && let Some(client) = OpenIdClient::read(view, OpenIdKeys::OF_PROFILE) {
+            Setting {
+                key: client.issuer.key.clone(),
+                value: TokenSource::SignIn(Box::new(client)),
+            }
+        } else if let Some(url) = url(view, TOKEN_URL) {
             let source = match url.value.strip_prefix("file:") {
                 Some(path) => TokenSource::File(path.strip_prefix("//").unwrap_or(path).into()),
                 None => endpoint(view, jaas, url.value)?,
@@ -235,7 +247,7 @@ fn url<'a>(view: &mut View<'_, 'a>, key: &str) -> Option<Setting<&'a str>> {
 
 /// The TLS settings for connections to the OAuth identity provider. As in Kafka, they come from the `ssl.*` options of
 /// the JAAS login module.
-fn provider_tls(view: &mut View<'_, '_>, jaas: &Jaas, url: &str) -> TlsConfig {
+pub(super) fn provider_tls(view: &mut View<'_, '_>, jaas: &Jaas, url: &str) -> TlsConfig {
     if !url.starts_with("https://") {
         return TlsConfig::default();
     }

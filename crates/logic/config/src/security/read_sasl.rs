@@ -5,18 +5,19 @@ use std::collections::BTreeMap;
 use sasl::{Mechanism, Secret};
 
 use super::jaas::{Jaas, login_module};
+use super::kerberos::KEYTAB_OPTIONS;
 use super::view::View;
-use super::{EnabledMechanism, OAuthLogin, OAuthValidation, SaslLogin, Verifier};
+use super::{EnabledMechanism, KerberosLogin, KerberosService, OAuthLogin, OAuthValidation, SaslLogin, Verifier};
 use crate::reader::Reader;
 use crate::value;
 
-const SUPPORTED: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER";
+const SUPPORTED: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or GSSAPI";
 
 /// Kafka accepts unsigned tokens in this case, so that anyone can log in as any user. Klamm does it only on request.
 const WITHOUT_KEYS: &str = "OAUTHBEARER isn't served without sasl.oauthbearer.jwks.endpoint.url. To accept unsigned \
     tokens in tests, add unsecuredLoginStringClaim_sub=\"NAME\" to the login module, and set no expected audience or issuer";
 
-/// Kafka's built-in classes that Klamm accepts in `sasl.server.callback.handler.class`.
+/// The classes that Klamm accepts in `sasl.server.callback.handler.class`.
 const SERVER_HANDLERS: &[&str] = &[
     "authenticator.SaslServerCallbackHandler",
     "plain.internals.PlainServerCallbackHandler",
@@ -24,6 +25,7 @@ const SERVER_HANDLERS: &[&str] = &[
     "oauthbearer.OAuthBearerValidatorCallbackHandler",
     "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
     "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
+    super::strimzi::HANDLER,
 ];
 
 /// The configuration keys whose value is a Java class that takes part in a SASL login. Each key is listed with the
@@ -33,6 +35,7 @@ const LOGIN_CLASSES: [(&str, &[&str]); 3] = [
         "sasl.login.class",
         &[
             "authenticator.DefaultLogin",
+            "kerberos.KerberosLogin",
             "oauthbearer.internals.OAuthBearerRefreshingLogin",
         ],
     ),
@@ -49,6 +52,7 @@ const LOGIN_CLASSES: [(&str, &[&str]); 3] = [
         "sasl.client.callback.handler.class",
         &[
             "authenticator.SaslClientCallbackHandler",
+            "kerberos.KerberosClientCallbackHandler",
             "oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
         ],
     ),
@@ -58,8 +62,11 @@ const LOGIN_CLASSES: [(&str, &[&str]); 3] = [
 pub(super) fn enabled_mechanisms(view: &mut View<'_, '_>) -> Vec<EnabledMechanism> {
     let key = "sasl.enabled.mechanisms";
     let Some(given) = view.given(key) else {
-        report_default(view, key);
-        return Vec::new();
+        let default = enable(&mut view.of_mechanism(Mechanism::Gssapi), Mechanism::Gssapi);
+        if default.is_none() {
+            report_default(view, key);
+        }
+        return Vec::from_iter(default);
     };
     let (mut enabled, mut left_out) = (Vec::new(), Vec::new());
     let errors = view.reader.errors.len();
@@ -67,9 +74,9 @@ pub(super) fn enabled_mechanisms(view: &mut View<'_, '_>) -> Vec<EnabledMechanis
         match Mechanism::named(name) {
             Some(mechanism) => match enable(&mut view.of_mechanism(mechanism), mechanism) {
                 None if mechanism == Mechanism::OAuthBearer => left_out.push(WITHOUT_KEYS.to_owned()),
+                None if mechanism == Mechanism::Gssapi => left_out.push(without_keytab()),
                 found => enabled.extend(found),
             },
-            None if name == "GSSAPI" => left_out.push(format!("GSSAPI isn't supported (Kerberos): use {SUPPORTED}")),
             None => left_out.push(format!("{name} isn't supported: use {SUPPORTED}")),
         }
     }
@@ -88,8 +95,14 @@ pub(super) fn enabled_mechanisms(view: &mut View<'_, '_>) -> Vec<EnabledMechanis
 }
 
 fn report_default(view: &mut View<'_, '_>, key: &str) {
-    let expected = format!("the default, GSSAPI (Kerberos), isn't supported: set {SUPPORTED}");
+    let expected = "the default, GSSAPI (Kerberos), has no keytab in the JAAS configuration: add one, or set \
+                    SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER";
     view.reader.missing(key, expected);
+}
+
+fn without_keytab() -> String {
+    let module = login_module(Mechanism::Gssapi);
+    format!("GSSAPI (Kerberos) isn't served without `{module} required {KEYTAB_OPTIONS};` in the JAAS configuration")
 }
 
 fn read_jaas(view: &mut View<'_, '_>, mechanism: Mechanism) -> Option<Jaas> {
@@ -108,6 +121,7 @@ fn enable(view: &mut View<'_, '_>, mechanism: Mechanism) -> Option<EnabledMechan
         Mechanism::Plain => Verifier::Plain(plain_users(view, &jaas)),
         Mechanism::Scram(mechanism) => Verifier::Scram(mechanism),
         Mechanism::OAuthBearer => Verifier::OAuthBearer(OAuthValidation::read(view, &jaas, handler)?),
+        Mechanism::Gssapi => Verifier::Gssapi(Box::new(KerberosService::read(view, &jaas)?)),
     };
     Some(EnabledMechanism {
         verifier,
@@ -132,8 +146,7 @@ impl SaslLogin {
     /// Reads the login for the SASL mechanism that `key` selects. Returns `None` after reporting why there is none.
     pub(super) fn read(view: &mut View<'_, '_>, key: &str) -> Option<Self> {
         let Some(given) = view.given(key).or_else(|| view.of_client("sasl.mechanisms")) else {
-            report_default(view, key);
-            return None;
+            return Self::by_default(&mut view.of_mechanism(Mechanism::Gssapi), key);
         };
         let Some(mechanism) = Mechanism::named(given.value) else {
             view.invalid(&given, format!("it isn't supported: use {SUPPORTED}"));
@@ -144,6 +157,9 @@ impl SaslLogin {
         if mechanism == Mechanism::OAuthBearer {
             return OAuthLogin::read(view, &jaas).map(Self::OAuthBearer);
         }
+        if mechanism == Mechanism::Gssapi {
+            return KerberosLogin::read(view, &jaas).map(Box::new).map(Self::Gssapi);
+        }
         let (user, password) = credentials(view, &jaas, mechanism)?;
         let token_option = jaas.options(mechanism, "").remove("tokenauth");
         Some(match mechanism {
@@ -153,8 +169,18 @@ impl SaslLogin {
                 password,
                 is_token: token_option.is_some_and(|text| text.eq_ignore_ascii_case("true")),
             },
-            Mechanism::Plain | Mechanism::OAuthBearer => Self::Plain { user, password },
+            Mechanism::Plain | Mechanism::OAuthBearer | Mechanism::Gssapi => Self::Plain { user, password },
         })
+    }
+
+    /// Kafka's default mechanism is GSSAPI. Without any setting of Kerberos, `key` was probably forgotten.
+    fn by_default(view: &mut View<'_, '_>, key: &str) -> Option<Self> {
+        let jaas = read_jaas(view, Mechanism::Gssapi)?;
+        if !KerberosLogin::is_configured(view, &jaas) {
+            report_default(view, key);
+            return None;
+        }
+        KerberosLogin::read(view, &jaas).map(Box::new).map(Self::Gssapi)
     }
 }
 

@@ -88,7 +88,7 @@ fn warn_of_unused(reader: &mut Reader<'_>) {
 fn warn_of_listener(reader: &mut Reader<'_>, name: &str, listener: &ListenerSecurity) {
     let Some(tls) = &listener.tls else {
         let verifiers = listener.mechanisms.iter().map(|enabled| &enabled.verifier);
-        for verifier in verifiers.filter(|verifier| !matches!(verifier, Verifier::Scram(_))) {
+        for verifier in verifiers.filter(|verifier| !matches!(verifier, Verifier::Scram(_) | Verifier::Gssapi(_))) {
             let mechanism = verifier.mechanism().name();
             let message = format!("{mechanism} sends credentials unencrypted on the listener {name}: use SASL_SSL");
             reader.doubtful(PROTOCOL_MAP, message);
@@ -173,7 +173,7 @@ fn warn_of_principal(
             },
         ) => Some(user.as_str()),
         None if client.tls.is_none() || ignores_certificate => Some(ANONYMOUS),
-        // The user's name isn't known here, because it is in a certificate or a token.
+        // The user's name isn't known here, because it is in a certificate or a token, or rules derive it.
         Some(_) | None => None,
     };
     let may_be_super_user = authorizer

@@ -13,6 +13,7 @@ use crate::proto::control_request::Request;
 use crate::proto::metadata_record::Record;
 use crate::proto::{
     AccessControlEntry, BalanceAction, ClientQuota, Config, ConfigResourceType, ControlRequest, MetadataRecord,
+    UserGroups,
 };
 use crate::record::uuid_from;
 
@@ -104,6 +105,7 @@ pub(super) fn describe(record: &Record, before: &MetadataImage) -> Option<(&'sta
             ("purged a topic", before.name_to_purge(id)?.to_owned())
         }
         Record::SetTopicAside(gone) => ("set a topic aside", topic_name(before, &gone.topic_id)?.to_owned()),
+        Record::UserGroups(set) => ("changed the groups of a user", group_changes(set, before)),
         Record::AccessControlEntry(entry) => ("created an ACL", acl(entry)?),
         Record::RemoveAccessControlEntry(removed) => ("deleted an ACL", acl(removed.acl.as_ref()?)?),
         Record::UserScramCredential(set) => ("set a SCRAM credential", user(&set.name, set.mechanism)),
@@ -113,6 +115,7 @@ pub(super) fn describe(record: &Record, before: &MetadataImage) -> Option<(&'sta
             format!("{} of User:{:.NAME_BYTES_MAX$}", token.token_id, token.owner),
         ),
         Record::RemoveDelegationToken(token) => ("deleted a delegation token", token.token_id.clone()),
+        Record::UserDisconnection(user) => ("disconnected a user", format!("User:{}", user.name)),
         Record::Mirror(mirror) => ("changed a mirror", mirror.name.clone()),
         Record::RemoveMirror(mirror) => ("deleted a mirror", mirror.name.clone()),
         Record::ClientQuota(set) if set.value.is_some() => ("set a quota", quota(set)),
@@ -125,6 +128,15 @@ pub(super) fn describe(record: &Record, before: &MetadataImage) -> Option<(&'sta
 
 fn acl(entry: &AccessControlEntry) -> Option<String> {
     Some(Acl::try_from(entry).ok()?.to_string())
+}
+
+fn group_changes(set: &UserGroups, before: &MetadataImage) -> String {
+    let old = before.acls().memberships().of(&set.user);
+    let added = set.groups.iter().filter(|name| !old.contains(name));
+    let removed = old.names().iter().filter(|name| !set.groups.contains(name));
+    let added = added.map(|name| format!("joins Group:{name}"));
+    let changes = Vec::from_iter(added.chain(removed.map(|name| format!("leaves Group:{name}"))));
+    format!("User:{} {:.NAME_BYTES_MAX$}", set.user, changes.join(", "))
 }
 
 fn user(name: &str, mechanism: i32) -> String {

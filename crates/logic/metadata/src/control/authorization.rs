@@ -7,7 +7,9 @@
 use core::net::IpAddr;
 use std::fmt;
 
-use access::{Action, NAME_BYTES_MAX, Operation, Principal, Requester, Resource, ResourceType, StandardAuthorizer};
+use access::{
+    Action, Groups, NAME_BYTES_MAX, Operation, Principal, Requester, Resource, ResourceType, StandardAuthorizer,
+};
 use types::{ErrorCode, TopicId};
 
 use super::{ApiError, ControlContext, ControlDefaults, Decision, decide_one};
@@ -16,7 +18,7 @@ use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{
     AlterConfigsItem, AlterConfigsResult, ConfigResourceType, ControlRequest, CreatePartitionsResult,
-    CreateTopicResult, DeleteTopicItem, DeleteTopicResult, Origin,
+    CreateTopicResult, DeleteTopicItem, DeleteTopicResult, Origin, TokenGroups,
 };
 use crate::record::uuid_from;
 
@@ -40,6 +42,7 @@ struct Permissions<'a> {
     authorizer: &'a StandardAuthorizer,
     image: &'a MetadataImage,
     principal: Principal,
+    token_groups: Groups,
     host: IpAddr,
     first_denial: Option<Denial>,
 }
@@ -93,6 +96,7 @@ impl<'a> Permissions<'a> {
             principal: Principal {
                 name: origin.user.clone(),
             },
+            token_groups: TokenGroups::read(origin.token_groups.as_ref()),
             host: origin.host.parse().map_err(malformed)?,
             first_denial: None,
         })
@@ -175,10 +179,13 @@ impl<'a> Permissions<'a> {
     }
 
     fn verdict(&self, operation: Operation, resource: Resource<'_>) -> access::Verdict<'a> {
-        let (principal, host) = (&self.principal, self.host);
+        let requester = Requester {
+            principal: &self.principal,
+            token_groups: &self.token_groups,
+            host: self.host,
+        };
         let action = Action { operation, resource };
-        self.authorizer
-            .decide(self.image.acls(), Requester { principal, host }, action)
+        self.authorizer.decide(self.image.acls(), requester, action)
     }
 
     fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {

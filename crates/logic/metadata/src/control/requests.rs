@@ -12,7 +12,8 @@ use super::partitions::tier_mark::new_generation;
 use super::restore::restore;
 use super::schema_ids::store_schema_id;
 use super::security::{
-    alter_scram_credentials, create_acls, create_token, delete_acls, expire_token, remove_expired_tokens, renew_token,
+    alter_scram_credentials, alter_user_groups, create_acls, create_token, delete_acls, disconnect_user, expire_token,
+    remove_expired_tokens, renew_token,
 };
 use super::topics::default_replicas::grow_topics;
 use super::topics::kept_topics::{expire_kept_topics, preview_deletion, purge_topic};
@@ -76,12 +77,14 @@ requests! {
     UnregisterBroker from Client: unregister_broker(image, request, context)?,
     AlterClientQuotas from Client: alter_client_quotas(image, request),
     UpdateFeatures from Client: update_features(image, request, context.defaults)?,
+    AlterUserGroups from Client: alter_user_groups(image, request)?,
     CreateAcls from Client: create_acls(image, request)?,
     DeleteAcls from Client: delete_acls(image, request)?,
     AlterScramCredentials from Client: alter_scram_credentials(image, request)?,
     CreateToken from Client: create_token(image, request, context.now)?,
     RenewToken from Client: renew_token(image, request, context.now)?,
     ExpireToken from Client: expire_token(image, request, context.now)?,
+    DisconnectUser from Client: disconnect_user(image, request, context.now)?,
     RescueTopic from Client: rescue_topic(image, request, context)?,
     SetTopicAside from Client: begin_replacement(image, request)?,
     PurgeTopic from Client: purge_topic(image, request)?,

@@ -10,6 +10,7 @@ mod balancer;
 mod broker;
 mod bucket;
 mod configs;
+mod disconnections;
 mod effective;
 mod former_members;
 mod group_settings;

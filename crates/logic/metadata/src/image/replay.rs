@@ -71,6 +71,7 @@ impl MetadataImage {
             Record::FeatureLevel(record) => self.apply_feature_level(record),
             Record::ClientQuota(record) => self.apply_client_quota(record),
             Record::ClusterLevel(record) => self.apply_cluster_level(Level(record.level)),
+            Record::UserGroups(record) => self.security.set_groups(record),
             Record::AccessControlEntry(record) => self.security.add_acl(record),
             Record::RemoveAccessControlEntry(record) => {
                 self.security.remove_acl(record)?;
@@ -81,6 +82,10 @@ impl MetadataImage {
             Record::RemoveUserScramCredential(record) => self.security.remove_credential(record),
             Record::DelegationToken(record) => self.security.set_token(record),
             Record::RemoveDelegationToken(record) => self.security.remove_token(record),
+            Record::UserDisconnection(record) => {
+                self.security.disconnections.set(record);
+                Ok(())
+            }
             Record::Mirror(record) => {
                 self.mirrors.set(record);
                 Ok(())

@@ -1,23 +1,25 @@
-//! The image's ACLs, SCRAM credentials and delegation tokens.
+//! The image's ACLs, groups of users, SCRAM credentials and delegation tokens.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use access::{Acls, InvalidAcl};
+use access::{Acls, Groups, InvalidAcl};
 use imbl::OrdMap;
 use sasl::scram::{ScramCredential, ScramMechanism};
 use types::TimestampMs;
 
 use super::MetadataImage;
+use super::disconnections::Disconnections;
 use crate::proto::{
     AccessControlEntry, DelegationToken, MetadataRecord, RemoveAccessControlEntry, RemoveDelegationToken,
-    RemoveUserScramCredential, UserScramCredential,
+    RemoveUserScramCredential, UserGroups, UserScramCredential,
 };
 use crate::record::ReplayError;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct SecurityImage {
     acls: Acls,
+    pub(super) disconnections: Disconnections,
     /// The SCRAM credentials by user name. A user without credentials has no entry.
     users: OrdMap<String, Arc<BTreeMap<ScramMechanism, Stored>>>,
     tokens: OrdMap<String, Arc<DelegationToken>>,
@@ -104,6 +106,11 @@ impl SecurityImage {
         Ok(())
     }
 
+    pub(super) fn set_groups(&mut self, record: &UserGroups) -> Result<(), ReplayError> {
+        self.acls.set_groups(&record.user, record.groups.clone());
+        Ok(())
+    }
+
     pub(super) fn set_credential(&mut self, record: &UserScramCredential) -> Result<(), ReplayError> {
         let mechanism = mechanism(record.mechanism)?;
         let credential = ScramCredential {
@@ -146,6 +153,9 @@ impl SecurityImage {
 
     pub(super) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
         let acls = self.acls.iter().map(|acl| AccessControlEntry::from(acl).into());
+        let acls = acls.chain(self.disconnections.to_records());
+        let members = self.acls.memberships().starting_at("");
+        let acls = acls.chain(members.map(|(user, groups)| UserGroups::new(user, groups).into()));
         let users = self.users.iter().flat_map(|(name, credentials)| {
             credentials
                 .iter()
@@ -158,6 +168,17 @@ impl SecurityImage {
 
 fn mechanism(code: i32) -> Result<ScramMechanism, ReplayError> {
     ScramMechanism::from_code(code).ok_or(ReplayError::UnknownScramMechanism(code))
+}
+
+impl UserGroups {
+    /// Builds the metadata record that stores a user's groups.
+    #[must_use]
+    pub fn new(user: &str, groups: &Groups) -> Self {
+        Self {
+            user: user.to_owned(),
+            groups: groups.names().to_vec(),
+        }
+    }
 }
 
 impl UserScramCredential {

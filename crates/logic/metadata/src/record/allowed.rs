@@ -20,11 +20,13 @@ impl MetadataRecord {
 /// that checks whether the field is set. The levels up to `Level::OLDEST` count as one, because no node writes below it.
 fn since(record: &Record) -> Level {
     match record {
+        Record::UserGroups(_) => Level::USER_GROUPS,
         Record::Partition(partition) if has_election_fields(partition) => Level::ELECTIONS,
         Record::KeptTopic(topic) if topic.partitions.iter().any(has_election_fields) => Level::ELECTIONS,
         Record::PartitionChange(change) if change.former_members.is_some() || change.deleted.is_some() => {
             Level::ELECTIONS
         }
+        Record::UserDisconnection(_) => Level::DISCONNECTIONS,
         Record::Partition(partition) if partition.grows.is_some() => Level::COPIES,
         Record::KeptTopic(topic) if topic.partitions.iter().any(|it| it.grows.is_some()) => Level::COPIES,
         Record::PartitionChange(change) if change.grows.is_some() => Level::COPIES,

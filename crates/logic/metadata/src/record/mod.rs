@@ -8,6 +8,7 @@ mod replay_error;
 #[cfg(test)]
 mod schema_tests;
 mod secrets;
+mod token_groups;
 mod wrap;
 
 pub use codec::{MAX_BATCH_BYTES, MAX_ENTRY_BYTES, REPORTED_REPLICAS_MAX, decode_record, encoded_len, split_records};

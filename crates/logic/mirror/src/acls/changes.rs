@@ -119,8 +119,7 @@ impl LocalAcls<'_> {
                 && [Operation::ClusterAction, Operation::Alter, Operation::Describe]
                     .into_iter()
                     .any(|needed| is_about(new, needed))
-                && (new.principal == EVERYONE
-                    || own.any(|acl| acl.principal == new.principal || acl.principal == EVERYONE))
+                && (new.principal == EVERYONE || own.any(|acl| acl.may_share_client(new)))
         };
         if let Some(harmful) = changes
             .created

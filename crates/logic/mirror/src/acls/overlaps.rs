@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use access::{Acl, Operation, Permission, WILDCARD};
 
 use super::AclChanges;
-use super::local::{EVERYONE, LocalAcls, covers, is_about, prefix, subject};
+use super::local::{LocalAcls, covers, is_about, prefix, subject};
 use crate::finding::{blocking, note};
 
 impl LocalAcls<'_> {
@@ -69,7 +69,7 @@ fn limits(deny: &Acl, allow: &Acl) -> bool {
     );
     (deny.permission, allow.permission) == (Permission::Deny, Permission::Allow)
         && deny.resource_type == allow.resource_type
-        && meet(&deny.principal, &allow.principal, EVERYONE)
+        && deny.may_share_client(allow)
         && meet(&deny.host, &allow.host, WILDCARD)
         && (reaches(deny, allow) || reaches(allow, deny))
         && (is_implied || is_about(deny, allow.operation) || is_about(allow, deny.operation))

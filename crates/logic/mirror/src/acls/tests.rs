@@ -16,7 +16,7 @@ fn acl(text: &str) -> Acl {
             .iter()
             .find(|value| value.name() == words[0])
             .unwrap(),
-        principal: format!("User:{}", words[1]),
+        principal: format!("{}{}", if words[1].contains(':') { "" } else { "User:" }, words[1]),
         operation: *Operation::VALUES.iter().find(|value| value.name() == words[2]).unwrap(),
         resource_type: *ResourceType::VALUES
             .iter()
@@ -105,6 +105,21 @@ fn only_the_mirrors_own_acls_of_included_principals_change() {
         (changes.created, changes.removed),
         (acls(&[deny, allow]), acls(&[WRITER]))
     );
+}
+
+#[test]
+fn an_allow_is_not_copied_without_a_denial_that_shares_a_client_through_a_group() {
+    let here = Here {
+        exclude: "User:eve|Group:temps",
+        ..Here::default()
+    };
+    for source in [
+        ["ALLOW Group:shop READ TOPIC visits", "DENY eve READ TOPIC visits"],
+        ["ALLOW bob READ TOPIC visits", "DENY Group:temps READ TOPIC visits"],
+    ] {
+        assert_eq!(here.changes(&source[..1]).created, [acl(source[0])]);
+        assert_eq!(here.changes(&source).created, []);
+    }
 }
 
 #[test]

@@ -7,12 +7,12 @@ use anyhow::{Result, anyhow, ensure};
 use types::{TopicName, TopicNameError};
 
 use super::requests::check_operation;
-use super::text::{principal, user_name};
+use super::text::{group_name, principal, user_name};
 
 /// What one user may or may not do.
 #[derive(Debug, Clone, Copy)]
 pub struct Grant<'a> {
-    /// The user, or `*` for every user.
+    /// The user, `Group:NAME`, or `*` for every user.
     pub user: &'a str,
     /// An IP address, a CIDR range or `*`.
     pub host: &'a str,
@@ -39,8 +39,8 @@ impl Grant<'_> {
         // Reject malformed users and hosts here. Brokers would accept such an ACL, but it would never match a client.
         let user = user_name(self.user);
         ensure!(
-            user == WILDCARD || !(user.is_empty() || user.ends_with('*')),
-            "give the whole name of a user, or '*' for every user"
+            user == WILDCARD || !(user.is_empty() || user.ends_with('*') || group_name(self.user) == Some("")),
+            "give the whole name of a user or a group, or '*' for every user"
         );
         ensure!(
             self.host == WILDCARD || self.host.contains('/') || self.host.parse::<IpAddr>().is_ok(),

@@ -1,6 +1,7 @@
 //! The ACLs that allow something to one user. They belong to its name, so a later user of that name would have them.
 //!
-//! A DENY stays when its user is deleted, because the name may still log in another way.
+//! A DENY stays when its user is deleted, because the name may still log in another way. For the same reason, the user
+//! stays in each group that has a DENY.
 
 use std::collections::BTreeSet;
 
@@ -10,6 +11,7 @@ use config::security::SaslLogin;
 use types::{ErrorCode, shell};
 
 use super::requests::{delete_acls, describe_acls};
+use super::user_groups::{change_groups, membership};
 use crate::brokers::Brokers;
 use crate::configs::{ConfigResource, ResourceType, describe_each};
 use crate::connection::{Cluster, Connection};
@@ -18,7 +20,16 @@ use crate::printable::printable;
 
 pub(super) const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
 
-/// Refuses a new user whose name already has an ALLOW.
+/// What [`remove_grants`] has taken from a user.
+#[derive(Debug, Default)]
+pub struct Removed {
+    /// Its ACLs with ALLOW.
+    pub acls: Vec<Acl>,
+    /// The groups that it has left.
+    pub groups: Vec<String>,
+}
+
+/// Refuses a new user whose name already has an ALLOW or a group.
 pub async fn check_unused_name(cluster: &mut Cluster, name: &str) -> Result<()> {
     let count = described(cluster, grants_of(name)).await?.map_or(0, |acls| acls.len());
     ensure!(
@@ -27,6 +38,13 @@ pub async fn check_unused_name(cluster: &mut Cluster, name: &str) -> Result<()> 
          remove them with `klamm acl remove {word} --allow`, or add --keep-acls if they are for this user",
         printable(name),
         word = shell::name(name)
+    );
+    ensure!(
+        membership(cluster, &format!("User:{name}")).await?.groups.is_empty(),
+        "the name {} already has groups, perhaps from a deleted user: see `klamm user groups {}`\n\
+         remove them, or add --keep-acls if they are for this user",
+        printable(name),
+        shell::name(name)
     );
     Ok(())
 }
@@ -39,12 +57,7 @@ pub async fn removable_grants(connection: &Connection, name: &str) -> Result<usi
     if own.is_empty() || name == WILDCARD {
         return Ok(0);
     }
-    if let Some(SaslLogin::Plain { user, .. } | SaslLogin::Scram { user, .. }) = connection.security().sasl {
-        ensure!(
-            user != name,
-            "a user can't remove both its own ACLs and its login: log in as another user, or add --keep-acls"
-        );
-    }
+    check_other_user(connection, name)?;
     let pattern = |acl: &Acl| (acl.resource_type, acl.pattern_type, acl.resource_name.clone());
     let guarded = BTreeSet::from_iter(others.into_iter().map(pattern));
     if let Some(last) = own.iter().find(|acl| !guarded.contains(&pattern(acl)))
@@ -60,12 +73,47 @@ pub async fn removable_grants(connection: &Connection, name: &str) -> Result<usi
     Ok(own.len())
 }
 
-/// Removes the ACLs that allow something to this user, and returns them.
-pub async fn remove_grants(connection: &Connection, name: &str) -> Result<Vec<Acl>> {
-    if removable_grants(connection, name).await? == 0 {
-        return Ok(Vec::new());
+/// The groups that [`remove_grants`] would remove the user from.
+pub async fn removable_groups(connection: &Connection, name: &str) -> Result<Vec<String>> {
+    let mut cluster = connection.connect().await?;
+    let mut groups = membership(&mut cluster, &format!("User:{name}")).await?.groups;
+    if !groups.is_empty() {
+        check_other_user(connection, name)?;
+        let filter = AclFilter {
+            permission: Some(Permission::Deny),
+            ..AclFilter::default()
+        };
+        let denials = described(&mut cluster, filter).await?.unwrap_or_default();
+        let denied = BTreeSet::from_iter(denials.iter().filter_map(Acl::group));
+        groups.retain(|group| !denied.contains(group.as_str()));
     }
-    delete_acls(&mut connection.connect().await?, &[grants_of(name)]).await
+    Ok(groups)
+}
+
+/// Removes the ACLs that allow something to this user, and its groups.
+pub async fn remove_grants(connection: &Connection, name: &str) -> Result<Removed> {
+    let count = removable_grants(connection, name).await?;
+    let mut removed = Removed {
+        groups: removable_groups(connection, name).await?,
+        acls: Vec::new(),
+    };
+    if !removed.groups.is_empty() {
+        change_groups(&mut connection.connect().await?, name, &[], &removed.groups).await?;
+    }
+    if count > 0 {
+        removed.acls = delete_acls(&mut connection.connect().await?, &[grants_of(name)]).await?;
+    }
+    Ok(removed)
+}
+
+fn check_other_user(connection: &Connection, name: &str) -> Result<()> {
+    if let Some(SaslLogin::Plain { user, .. } | SaslLogin::Scram { user, .. }) = connection.security().sasl {
+        ensure!(
+            user != name,
+            "a user can't remove both its own ACLs and its login: log in as another user, or add --keep-acls"
+        );
+    }
+    Ok(())
 }
 
 /// Whether a broker may allow everyone to use a resource without ACLs. Brokers show only that the key is set.

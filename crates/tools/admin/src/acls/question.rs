@@ -4,7 +4,8 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use access::{
-    Acl, AclFilter, Acls, Action, Operation, PatternFilter, Principal, Requester, StandardAuthorizer, Verdict, WILDCARD,
+    Acl, AclFilter, Acls, Action, Groups, Operation, PatternFilter, Principal, Requester, StandardAuthorizer, Verdict,
+    WILDCARD,
 };
 use anyhow::{Result, ensure};
 use serde::{Serialize, Serializer};
@@ -12,7 +13,8 @@ use types::{Answer, Check};
 
 use super::of_user::ALLOW_EVERYONE;
 use super::requests::check_operation;
-use super::text::{json_of, sentence, user_name};
+use super::text::{group_name, json_of, sentence, user_name};
+use super::user_groups::Membership;
 
 const SUPER_USERS: &str = "super.users";
 
@@ -49,7 +51,8 @@ impl<'a> Question<'a> {
             "name one operation and one resource: 'all' and '*' can't be checked"
         );
         check_operation(action.resource.resource_type, action.operation)?;
-        let user = user_name(user);
+        // No ACL names the user `*` alone, so it stands for a member without ACLs of its own.
+        let user = group_name(user).map_or(user_name(user), |_| WILDCARD);
         Ok(Self { user, host, action })
     }
 
@@ -64,10 +67,10 @@ impl<'a> Question<'a> {
     }
 
     /// Decides by those of `acls` that apply to the resource.
-    pub fn decide(&self, acls: &[Acl]) -> Decision {
+    pub fn decide(&self, acls: &[Acl], membership: &Membership) -> Decision {
         let filter = self.filter();
         let acls = Vec::from_iter(acls.iter().filter(|acl| filter.matches(acl)).cloned());
-        decide(&acls, self.user, self.host, self.action)
+        decide(&acls, self.user, membership, self.host, self.action)
     }
 }
 
@@ -86,11 +89,12 @@ impl Decision {
 
 /// Runs the authorizer on the ACLs. It assumes no super users and `allow.everyone.if.no.acl.found=false`, because
 /// brokers don't reveal these settings.
-fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) -> Decision {
+fn decide(acls: &[Acl], user: &str, membership: &Membership, host: Option<IpAddr>, action: Action<'_>) -> Decision {
     let authorizer = StandardAuthorizer::new(Vec::new(), false);
     let principal = Principal { name: user.to_owned() };
     let requester = Requester {
         principal: &principal,
+        token_groups: &Groups::new(membership.groups.clone(), false),
         host: host.unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
     };
     let is_open = |acl: &Acl| host.is_none() && acl.host != WILDCARD;
@@ -124,18 +128,35 @@ fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) ->
     if matches!(verdict, Verdict::NoAcl { .. }) {
         unless.push(format!("{ALLOW_EVERYONE}=true, which brokers don't show"));
     }
-    for acl in acls.iter().filter(|acl| is_open(acl)) {
+    for acl in acls {
+        let is_unknown = |name: &&str| membership.may_have_token_groups && !requester.token_groups.contains(name);
+        let group = acl.group().filter(is_unknown);
+        let (fact, option) = match group {
+            Some(_) => ("the groups of the user's token", "--member-of"),
+            None if is_open(acl) => ("the client's address", "--host"),
+            None => continue,
+        };
+        let groups = membership.groups.iter().cloned().chain(group.map(str::to_owned));
+        let token_groups = &Groups::new(groups, false);
         let there: Acls = deciding
             .cloned()
             .into_iter()
-            .chain([with_host(acl, WILDCARD)])
+            .chain([with_host(acl, if is_open(acl) { WILDCARD } else { &acl.host })])
             .collect();
-        if authorizer.decide(&there, requester, action).is_allowed() != allowed {
-            check.miss(
-                "the client's address",
-                format!("give --host, because of {}", sentence(acl)),
-            );
-            unless.push(format!("this ACL applies (give --host): {}", sentence(acl)));
+        if authorizer
+            .decide(
+                &there,
+                Requester {
+                    token_groups,
+                    ..requester
+                },
+                action,
+            )
+            .is_allowed()
+            != allowed
+        {
+            check.miss(fact, format!("give {option}, because of {}", sentence(acl)));
+            unless.push(format!("this ACL applies (give {option}): {}", sentence(acl)));
         }
     }
     Decision {
@@ -174,7 +195,7 @@ mod tests {
             operation: Operation::Read,
             resource: Resource::topic("orders"),
         };
-        decide(acls, "a", host.parse().ok(), action).render()
+        decide(acls, "a", &Membership::default(), host.parse().ok(), action).render()
     }
 
     #[test]

@@ -18,9 +18,17 @@ pub fn user_name(user: &str) -> &str {
     user.strip_prefix("User:").unwrap_or(user)
 }
 
-/// Turns a user name into a principal, by adding the prefix `User:` if it is missing.
+/// The name in `Group:NAME`.
+pub fn group_name(principal: &str) -> Option<&str> {
+    principal.strip_prefix("Group:")
+}
+
+/// Turns a user name into a principal, by adding the prefix `User:` if it is missing. `Group:NAME` stays as it is.
 pub fn principal(user: &str) -> String {
-    format!("User:{}", user_name(user))
+    match group_name(user) {
+        Some(_) => user.to_owned(),
+        None => format!("User:{}", user_name(user)),
+    }
 }
 
 /// Formats the ACL as one line of text.

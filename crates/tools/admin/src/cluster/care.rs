@@ -7,7 +7,7 @@ use types::shell;
 
 use super::blocked_queues::blocked_queues;
 use super::bucket::care_for_bucket;
-use super::certificates::care_for_certificates;
+use super::certificates::{care_for_certificates, care_for_identity_provider};
 use super::clocks::care_for_clocks;
 use super::cut_off::{cut_off_broker, cut_off_voter, leaderless};
 use super::damaged_records::damaged_records;
@@ -67,6 +67,8 @@ pub enum CareKind {
     AddressShared,
     /// A node's certificate has expired, or expires soon.
     CertificateExpires,
+    /// A node can't load the signing keys of the identity provider.
+    IdentityProviderFails,
     /// A log directory has failed.
     LogDirOffline,
     /// A log directory has no free space.
@@ -124,6 +126,7 @@ pub fn needs_care(cluster: &ClusterDescription) -> Vec<Care> {
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.broker(node)));
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.failed_logins(node)));
     care.extend(care_for_missing_parts(&cluster.nodes));
+    care.extend(cluster.nodes.iter().flat_map(care_for_identity_provider));
     care.extend(advisor.shared_addresses());
     care.extend(cluster.nodes.iter().flat_map(|node| advisor.log_dirs(node)));
     for node in &cluster.nodes {

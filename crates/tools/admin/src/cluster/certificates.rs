@@ -1,4 +1,4 @@
-//! The nodes' certificates that have expired, or expire soon.
+//! The nodes' certificates that have expired or expire soon, and the identity provider's keys that they can't load.
 
 use metadata::proto::{ClusterVersions, Finding, FindingKind, Message as _};
 use wire::VERSIONS_TAG;
@@ -76,6 +76,16 @@ pub(super) fn care_for_certificates(node: &NodeDescription) -> Vec<Care> {
     care.collect()
 }
 
+pub(super) fn care_for_identity_provider(node: &NodeDescription) -> Vec<Care> {
+    let lines = certificate_lines(node, FindingKind::IdentityProviderFails);
+    let care = lines.into_iter().map(|line| Care {
+        kind: CareKind::IdentityProviderFails,
+        problem: format!("can't load the identity provider's keys on {line}"),
+        next: "check the provider, and the node's sasl.oauthbearer.jwks.endpoint.url; the node keeps trying".to_owned(),
+    });
+    care.collect()
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -112,5 +122,21 @@ mod tests {
             };
             assert_eq!(needs_care(&cluster)[0].problem, line);
         }
+    }
+
+    #[test]
+    fn a_failing_identity_provider_is_a_warning_before_a_stop() {
+        let nodes = [NodeDescription {
+            id: 1,
+            findings: vec![Finding {
+                kind: FindingKind::IdentityProviderFails.into(),
+                ..Finding::default()
+            }],
+            ..NodeDescription::default()
+        }];
+        let verdict = StopCheck::new(&[], &BTreeMap::new(), &[], View::default())
+            .with_findings(&nodes)
+            .verdict(2);
+        assert!(verdict.safe && verdict.warnings.concat().contains("OAuth tokens"));
     }
 }

@@ -39,7 +39,7 @@ pub struct Verdict {
     /// The expired certificates, of any node, that would keep this node from joining again.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub refused_certificates: Vec<String>,
-    /// Other certificates that expire, and nodes whose certificates are unknown.
+    /// Other certificates that expire, nodes whose certificates are unknown, and an identity provider that fails.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
@@ -143,6 +143,10 @@ impl<'a> StopCheck<'a> {
                 .extend(certificate_lines(node, FindingKind::CertificateRefused));
             self.warnings
                 .extend(certificate_lines(node, FindingKind::CertificateExpires));
+            let without_keys = certificate_lines(node, FindingKind::IdentityProviderFails).into_iter();
+            self.warnings.extend(without_keys.map(|line| {
+                format!("a node that starts now may refuse all OAuth tokens, because their keys don't load on {line}")
+            }));
             // A broker can't be asked through a listener whose certificate has expired.
             if let Some(reason) = node.unreachable.as_ref().filter(|_| node.is_listener_expired) {
                 self.refused_certificates

@@ -1,7 +1,8 @@
 //! Writes a client's TLS and SASL settings so that they name no file, because a broker opens none for a mirror.
 
 use anyhow::{Result, bail};
-use config::security::{ClientSecurity, OAuthLogin, SaslLogin, TlsConfig, TokenSource, login_module};
+use config::security::{ClientSecurity, KerberosLogin, OAuthLogin, SaslLogin, TlsConfig, TokenSource, login_module};
+use gssapi::Initiator;
 use metadata::proto::MirrorSetting;
 use tls::PemStores;
 
@@ -65,6 +66,7 @@ fn sasl_keys(login: &SaslLogin) -> Result<Pairs> {
         SaslLogin::Plain { user, password } | SaslLogin::Scram { user, password, .. } => {
             vec![pair("username", user), pair("password", password.expose())]
         }
+        SaslLogin::Gssapi(login) => return Ok([pairs, kerberos_keys(login)?].concat()),
         SaslLogin::OAuthBearer(login) => oauth_options(login, &mut pairs)?,
     };
     if matches!(login, SaslLogin::Scram { is_token: true, .. }) {
@@ -77,6 +79,18 @@ fn sasl_keys(login: &SaslLogin) -> Result<Pairs> {
     let module = format!("{} required {};", login_module(login.mechanism()), options.join(" "));
     pairs.push(pair("sasl.jaas.config", &module));
     Ok(pairs)
+}
+
+fn kerberos_keys(login: &KerberosLogin) -> Result<Pairs> {
+    let Some(portable) = Initiator::new(login)?.portable() else {
+        bail!("a mirror can't renew the tickets of kinit: give it a keytab and a principal");
+    };
+    Ok(vec![
+        pair(KerberosLogin::SERVICE_KEY, &login.service),
+        pair(KerberosLogin::PRINCIPAL_KEY, &portable.principal),
+        pair(KerberosLogin::KEYTAB_KEY, portable.keytab.expose()),
+        pair(KerberosLogin::CONF_KEY, &portable.krb5_conf),
+    ])
 }
 
 /// The options of the login module. The provider's URL goes to `pairs`.
@@ -101,6 +115,9 @@ fn oauth_options(login: &OAuthLogin, pairs: &mut Pairs) -> Result<Pairs> {
         TokenSource::Unsecured(claims) => {
             options.extend(claims.clone());
             options.retain(|(name, _)| !name.starts_with("unsecuredLoginExtension_"));
+        }
+        TokenSource::SignIn(_) | TokenSource::Renewed(_) => {
+            bail!("a mirror can't use the sign-in of a person: give the provider's token URL, a client id and a secret")
         }
         TokenSource::File(_) | TokenSource::Given(_) => bail!(
             "{}: a mirror can't renew a token from a file: give the provider's URL, a client id and a secret",

@@ -47,7 +47,8 @@ impl Route {
         let mut login = in_url.or(Login::of(&properties)?);
         let mut login_advice = "`basic.auth.user.info=USER:PASSWORD` in --command-config or the profile sets the login";
         match cluster.sasl.as_ref().filter(|_| login.is_none()) {
-            None => {}
+            // The registry takes no Kerberos tickets.
+            None | Some(SaslLogin::Gssapi(_)) => {}
             Some(_) if addresses.iter().any(|address| would_expose(&cluster, address)) => {
                 login_advice = "the cluster's login wasn't sent, because the registry has no TLS: \
                                 `basic.auth.user.info=USER:PASSWORD` in --command-config or the profile sends one anyway";

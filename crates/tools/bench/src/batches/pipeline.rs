@@ -95,7 +95,9 @@ impl Pipeline {
             .is_some_and(|at| at.into_std() <= Instant::now())
         {
             self.receive_until(0).await?;
-            let login = self.connector.reauthenticate(&mut self.opened.stream, CLIENT_ID);
+            let login = self
+                .connector
+                .reauthenticate(&mut self.opened.stream, &self.opened.host, CLIENT_ID);
             self.opened.reauthenticate_at = timeout(GIVE_UP_AFTER, login).await.context("can't log in again")??;
         }
         Ok(())

@@ -7,18 +7,18 @@ use tokio::runtime::Runtime;
 
 use super::add::AddArgs;
 use super::check::CheckArgs;
-use super::select::Selection;
+use super::select::{ListArgs, Selection};
 
 /// Commands for ACLs.
 #[derive(Debug, Subcommand)]
 pub enum AclCommand {
-    /// List all ACLs, or only those that match the given filters.
-    List(Selection),
+    /// List all ACLs, or only those that match the given filters. For a resource, this includes the ACLs of its prefixes and of '*'.
+    List(ListArgs),
     /// Allow operations, as in: klamm acl allow alice --consumer --topic orders --group billing
     Allow(AddArgs),
     /// Deny operations, even if another ACL allows them.
     Deny(AddArgs),
-    /// Remove the ACLs that `list` shows for the same arguments.
+    /// Remove the ACLs that `list --exact` shows for the same arguments.
     Remove(Selection),
     /// Show whether a user may perform an operation, and which rule decides it. Exits with 0 if the operation is
     /// allowed.
@@ -29,7 +29,7 @@ impl AclCommand {
     /// Runs the command and writes its result to standard output.
     pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
-            Self::List(selection) => runtime.block_on(selection.list()),
+            Self::List(args) => runtime.block_on(args.run()),
             Self::Allow(args) => runtime.block_on(args.run(Permission::Allow)),
             Self::Deny(args) => runtime.block_on(args.run(Permission::Deny)),
             Self::Remove(selection) => runtime.block_on(selection.remove()),

@@ -13,7 +13,7 @@ use super::rows::write_acls;
 /// `klamm acl allow` and `klamm acl deny`.
 #[derive(Debug, Args)]
 pub struct AddArgs {
-    /// The user, or '*' for every user
+    /// The user, Group:NAME for the members of a group, or '*' for every user
     user: String,
     /// Operations, such as read, write, create, delete, alter, describe, describe-configs, alter-configs or all
     #[arg(required_unless_present_any = ["producer", "consumer"], value_delimiter = ',', value_parser = parse_operation)]

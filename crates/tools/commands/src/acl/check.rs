@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use access::{Action, Operation, PatternType, Resource};
-use admin::acls::{Decision, Question, describe_acls, parse_operation, principal};
+use admin::acls::{Decision, Question, describe_acls, group_name, membership, parse_operation, principal};
 use admin::cluster::View;
 use admin::printable::printable;
 use anyhow::{Result, bail, ensure};
@@ -16,7 +16,7 @@ use super::names::{OPTIONS, Resources};
 /// `klamm acl check`.
 #[derive(Debug, Args)]
 pub struct CheckArgs {
-    /// The user
+    /// The user, or Group:NAME for a member of only that group
     user: String,
     /// The operation, such as read or write
     #[arg(value_parser = parse_operation)]
@@ -26,6 +26,9 @@ pub struct CheckArgs {
     /// The client's IP address [default: an address that matches no host-specific ACL]
     #[arg(long)]
     host: Option<IpAddr>,
+    /// A group in the user's OAuth token. Repeat it for each group, or give '' for a token without groups
+    #[arg(long, value_name = "GROUP")]
+    member_of: Vec<String>,
     #[command(flatten)]
     connection: BrokerOrController,
     #[command(flatten)]
@@ -45,7 +48,15 @@ impl CheckArgs {
         let question = Question::new(&self.user, self.host, action)?;
         let mut cluster = self.connection.connect().await?;
         let view = View::ask(&mut cluster).await;
-        let mut answer = question.decide(&describe_acls(&mut cluster, &[question.filter()]).await?);
+        let acls = describe_acls(&mut cluster, &[question.filter()]).await?;
+        let mut membership = membership(&mut cluster, &self.user).await?;
+        membership.may_have_token_groups &= self.member_of.is_empty();
+        let given = self
+            .member_of
+            .iter()
+            .map(|name| group_name(name).unwrap_or(name).to_owned());
+        membership.groups.extend(given);
+        let mut answer = question.decide(&acls, &membership);
         answer.check.merge(view.of_named());
         self.output.write(&answer, Decision::render)?;
         ensure!(

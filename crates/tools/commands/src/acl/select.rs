@@ -1,6 +1,6 @@
-//! `klamm acl list` and `klamm acl remove`. The same arguments select the same ACLs.
+//! `klamm acl list` and `klamm acl remove`. `remove` selects the same ACLs as `list --exact`.
 
-use access::{AclFilter, Operation, PatternFilter, Permission};
+use access::{AclFilter, Operation, PatternFilter, PatternType, Permission, WILDCARD};
 use admin::acls::{delete_acls, describe_acls, parse_operation, principal};
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -13,7 +13,7 @@ use super::rows::write_acls;
 /// `klamm acl list` and `klamm acl remove`.
 #[derive(Debug, Args)]
 pub struct Selection {
-    /// Only ACLs of this user. '*' selects the ACLs that apply to every user, not all ACLs
+    /// Only ACLs of this user, or of Group:NAME. '*' selects the ACLs that apply to every user, not all ACLs
     user: Option<String>,
     /// Only ACLs with one of these operations
     #[arg(value_delimiter = ',', value_parser = parse_operation)]
@@ -35,12 +35,32 @@ pub struct Selection {
     output: Output,
 }
 
-impl Selection {
-    pub(super) async fn list(self) -> Result<()> {
-        let acls = describe_acls(&mut self.connection.connect().await?, &self.filters()).await?;
-        write_acls(&self.output, &acls)
-    }
+/// `klamm acl list`.
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// Only ACLs with exactly the resource's name, without those of its prefixes and of '*'
+    #[arg(long)]
+    exact: bool,
+    #[command(flatten)]
+    selection: Selection,
+}
 
+impl ListArgs {
+    pub(super) async fn run(self) -> Result<()> {
+        let mut filters = self.selection.filters();
+        for filter in filters.iter_mut().filter(|_| !self.exact) {
+            if filter.pattern == PatternFilter::Only(PatternType::Literal)
+                && filter.resource_name.as_deref() != Some(WILDCARD)
+            {
+                filter.pattern = PatternFilter::Match;
+            }
+        }
+        let acls = describe_acls(&mut self.selection.connection.connect().await?, &filters).await?;
+        write_acls(&self.selection.output, &acls)
+    }
+}
+
+impl Selection {
     pub(super) async fn remove(self) -> Result<()> {
         ensure!(
             self.user.is_some() || !self.resources.patterns().is_empty(),

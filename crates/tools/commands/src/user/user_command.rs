@@ -14,6 +14,8 @@ use terminal::connection_options::ConnectionArgs;
 use terminal::output::{Output, note, table};
 use tokio::runtime::Runtime;
 
+use super::disconnect::DisconnectArgs;
+use super::groups::GroupsArgs;
 use super::password::read_password;
 
 /// Commands for SCRAM users.
@@ -21,12 +23,16 @@ use super::password::read_password;
 pub enum UserCommand {
     /// List the SCRAM users.
     List(Common),
+    /// Show or change the groups that the cluster stores for a user. `Group:NAME` ACLs apply to their members.
+    Groups(GroupsArgs),
     /// Create a user. The password is read from the terminal or from standard input.
     Create(CreateArgs),
     /// Change a user's password, and end its connections and delegation tokens. The password is read from the terminal or from standard input.
     Passwd(PasswdArgs),
-    /// Delete a user's credentials and delegation tokens, and the ACLs that allow it something. Its quotas stay.
+    /// Delete a user's credentials and delegation tokens, the ACLs that allow it something, and its groups without a DENY. Its quotas stay.
     Delete(DeleteArgs),
+    /// End a user's connections and console sessions on all nodes, and refuse the tokens that it has got so far.
+    Disconnect(DisconnectArgs),
 }
 
 /// The options of every `klamm user` command.
@@ -58,7 +64,7 @@ struct PasswordArgs {
 pub struct CreateArgs {
     #[command(flatten)]
     password: PasswordArgs,
-    /// Create the user even if ACLs already allow something to its name
+    /// Create the user even if ACLs already allow something to its name, or the name has groups
     #[arg(long)]
     keep_acls: bool,
 }
@@ -81,7 +87,7 @@ pub struct DeleteArgs {
     /// Delete the user even if a node logs in with it
     #[arg(long)]
     force: bool,
-    /// Keep the user's ACLs, for example because it now logs in with a certificate or a token
+    /// Keep the user's ACLs and groups, for example because it now logs in with a certificate or a token
     #[arg(long)]
     keep_acls: bool,
     #[command(flatten)]
@@ -105,9 +111,11 @@ impl UserCommand {
     pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
             Self::List(common) => runtime.block_on(list(&common)),
+            Self::Groups(args) => runtime.block_on(args.run()),
             Self::Create(args) => runtime.block_on(args.password.create(args.keep_acls)),
             Self::Passwd(args) => runtime.block_on(args.password.passwd(args.force)),
             Self::Delete(args) => runtime.block_on(args.run()),
+            Self::Disconnect(args) => runtime.block_on(args.run()),
         }
     }
 }
@@ -178,8 +186,12 @@ impl DeleteArgs {
         protect_nodes(&self.common.connection, &self.name, &ScramMechanism::ALL, self.force).await?;
         // The ACLs go first, so that the command can be repeated after a failure.
         if !self.keep_acls {
-            for acl in remove_grants(&self.common.connection, &self.name).await? {
-                note(&format!("removed {}", sentence(&acl)));
+            let removed = remove_grants(&self.common.connection, &self.name).await?;
+            for acl in &removed.acls {
+                note(&format!("removed {}", sentence(acl)));
+            }
+            for group in &removed.groups {
+                note(&format!("removed the user from the group {}", printable(group)));
             }
         }
         let changes: Vec<_> = held.into_keys().map(|mechanism| (mechanism, Change::Delete)).collect();

@@ -333,10 +333,10 @@ mod tests {
             pattern_type: PatternType::Literal,
             ..acl.clone()
         };
-        let of_group = Acl {
-            principal: "Group:a".to_owned(),
+        let of_role = Acl {
+            principal: "Role:a".to_owned(),
             ..acl
         };
-        assert!(removal(&visit, &literal).is_none() && removal(&visit, &of_group).is_none());
+        assert!(removal(&visit, &literal).is_none() && removal(&visit, &of_role).is_none());
     }
 }

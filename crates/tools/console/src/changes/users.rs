@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::Permission;
-use admin::acls::{principal, removable_grants, remove_grants};
+use admin::acls::{principal, removable_grants, removable_groups, remove_grants};
 use admin::node_users::harm_to_brokers;
 use admin::users::{Change, DEFAULT_ITERATIONS, alter_user};
 use maud::html;
@@ -93,11 +93,14 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
         return Err(Hold::Invalid(format!("The user can't be deleted, because {harm}.")));
     }
     let grants = removable_grants(&viewer.connection, &name).await;
-    let grants = grants.map_err(|error| Hold::Invalid(format!("Use `klamm user delete`, because {error}.")))?;
+    let hold = |error| Hold::Invalid(format!("Use `klamm user delete`, because {error}."));
+    let grants = grants.map_err(hold)?;
+    let groups = removable_groups(&viewer.connection, &name).await.map_err(hold)?.len();
     let effect = html! {
         p {
             "The user can't log in with a password any more. Its quotas stay."
             @if grants > 0 { " This also removes its " (format::plural(grants, "ACL")) " with ALLOW." }
+            @if groups > 0 { " It leaves " (format::plural(groups, "group")) " without a DENY." }
         }
         (warning("Klamm cuts each of the user's open connections at its next request, and ends its delegation tokens. Apache Kafka keeps both."))
         @if viewer.user.as_ref() == Some(&name) { (warning("You are signed in as this user, and will be locked out.")) }

@@ -17,6 +17,7 @@ use axum::http::uri::Authority;
 pub(super) struct Cookie {
     name: String,
     is_secure: bool,
+    same_site: &'static str,
 }
 
 impl Cookie {
@@ -29,7 +30,20 @@ impl Cookie {
                 BuildHasherDefault::<DefaultHasher>::default().hash_one(cluster)
             );
         }
-        Self { name, is_secure }
+        Self {
+            name,
+            is_secure,
+            same_site: "Strict",
+        }
+    }
+
+    /// The cookie for a sign-in at the identity provider. Browsers also send it when they return from that site.
+    pub(super) fn for_single_sign_on(&self) -> Self {
+        Self {
+            name: format!("{}-sign-on", self.name),
+            is_secure: self.is_secure,
+            same_site: "Lax",
+        }
     }
 
     /// The session id that the browser has sent.
@@ -44,7 +58,7 @@ impl Cookie {
     /// The `Set-Cookie` header that stores `id` until the browser closes.
     pub(super) fn set(&self, id: &str) -> String {
         let secure = if self.is_secure { "; Secure; Path=/" } else { "" };
-        format!("{}={id}; HttpOnly; SameSite=Strict{secure}", self.name)
+        format!("{}={id}; HttpOnly; SameSite={}{secure}", self.name, self.same_site)
     }
 
     /// The `Set-Cookie` header that deletes the cookie.

@@ -30,8 +30,12 @@ pub(super) enum Failure {
     Problem(Problem),
 }
 
-/// Tries `logins` in turn on the console's cluster.
-pub(super) async fn log_in(site: &Site, logins: Vec<SaslLogin>) -> Result<Arc<Account>, Failure> {
+/// Tries `logins` in turn on the console's cluster. `claimed` is the user's name, unless the cluster names another.
+pub(super) async fn log_in(
+    site: &Site,
+    logins: Vec<SaslLogin>,
+    claimed: Option<String>,
+) -> Result<Arc<Account>, Failure> {
     let connection = &site.settings.connection;
     let failed = |error: anyhow::Error| Failure::Problem(error.into());
     for login in logins {
@@ -44,7 +48,9 @@ pub(super) async fn log_in(site: &Site, logins: Vec<SaslLogin>) -> Result<Arc<Ac
         let secured = secured.map_err(anyhow::Error::from).flatten().map_err(failed)?;
         match secured.connect().await {
             Ok(_) => {
-                let user = user_of(&login);
+                let connector = secured.connector();
+                connector.end_at_disconnection();
+                let user = connector.user().map(|user| user.name.clone()).or(claimed);
                 let share = site.shares.of(user.as_deref());
                 return Ok(Account::new(Viewer::new(secured, user, share), Some(login)));
             }
@@ -62,7 +68,7 @@ impl Entered {
         let has_scram = offered.iter().any(|it| matches!(it, Mechanism::Scram(_)));
         let is_wanted = |mechanism: Mechanism| match self.mechanism {
             _ if !self.token.expose().is_empty() => mechanism == Mechanism::OAuthBearer,
-            _ if self.user.is_empty() || mechanism == Mechanism::OAuthBearer => false,
+            _ if self.user.is_empty() || matches!(mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi) => false,
             Some(chosen) => mechanism == chosen,
             None => mechanism != Mechanism::Plain || has_tls || !has_scram,
         };
@@ -75,28 +81,31 @@ impl Entered {
     fn login(&self, mechanism: Mechanism) -> SaslLogin {
         let (user, password) = (self.user.clone(), self.password.clone());
         match mechanism {
-            Mechanism::Plain => SaslLogin::Plain { user, password },
+            // `logins` never chooses GSSAPI.
+            Mechanism::Plain | Mechanism::Gssapi => SaslLogin::Plain { user, password },
             Mechanism::Scram(mechanism) => SaslLogin::Scram {
                 mechanism,
                 user,
                 password,
                 is_token: false,
             },
-            Mechanism::OAuthBearer => SaslLogin::OAuthBearer(OAuthLogin {
-                source: Setting {
-                    key: "token".to_owned(),
-                    value: TokenSource::Given(self.token.clone()),
-                },
-                extensions: Vec::new(),
-            }),
+            Mechanism::OAuthBearer => with_tokens(TokenSource::Given(self.token.clone())),
         }
     }
+}
+
+pub(super) fn with_tokens(value: TokenSource) -> SaslLogin {
+    let key = "token".to_owned();
+    SaslLogin::OAuthBearer(OAuthLogin {
+        source: Setting { key, value },
+        extensions: Vec::new(),
+    })
 }
 
 /// The user's name, for display and for its limits. That of an OAuth token is its claim `sub`.
 pub(super) fn user_of(login: &SaslLogin) -> Option<String> {
     match login {
-        SaslLogin::Scram { is_token: true, .. } => None,
+        SaslLogin::Scram { is_token: true, .. } | SaslLogin::Gssapi(_) => None,
         SaslLogin::Plain { user, .. } | SaslLogin::Scram { user, .. } => Some(user.clone()),
         SaslLogin::OAuthBearer(oauth) => {
             let TokenSource::Given(token) = &oauth.source.value else {

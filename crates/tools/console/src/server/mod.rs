@@ -1,7 +1,7 @@
 //! The console's web server.
 //!
 //! `start` runs it. `routes` passes each request through `guard` and finds its `visitor`. It then answers with `show`,
-//! `submit` or `events`. `sign_in`, `login`, `sessions`, `cookie` and `throttle` decide who gets in.
+//! `submit` or `events`. `sign_in`, `single_sign_on`, `login`, `sessions`, `cookie` and `throttle` decide who gets in.
 //! `proxy` has what differs behind a proxy.
 
 mod cookie;
@@ -19,6 +19,7 @@ mod settings;
 mod show;
 mod sign_in;
 mod sign_in_page;
+mod single_sign_on;
 mod site;
 mod start;
 mod submit;
@@ -27,5 +28,6 @@ mod upkeep;
 mod visitor;
 
 pub use settings::{ANSWER_WITHIN, Access, ConsoleSettings, DEFAULT_PORT};
+pub use single_sign_on::SingleSignOn;
 pub use start::{Console, THREAD_NAME};
 pub(crate) use upkeep::joined_store;

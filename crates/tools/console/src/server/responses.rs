@@ -2,7 +2,7 @@
 
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, SET_COOKIE};
 use axum::http::{HeaderValue, StatusCode};
-use axum::response::{Html, IntoResponse as _, Redirect, Response};
+use axum::response::{AppendHeaders, Html, IntoResponse as _, Redirect, Response};
 use maud::{Markup, html};
 
 use super::proxy::with_relative_links;
@@ -59,7 +59,7 @@ pub(super) fn redirect(url: &Url) -> Response {
 }
 
 pub(super) fn with_cookie(response: Response, cookie: String) -> Response {
-    ([(SET_COOKIE, cookie)], response).into_response()
+    (AppendHeaders([(SET_COOKIE, cookie)]), response).into_response()
 }
 
 /// An asset's path has a hash of its content, so browsers may keep it.

@@ -15,7 +15,7 @@ use http_server::{Peer, Purpose};
 use super::cookie::Cookie;
 use super::site::Site;
 use super::visitor::{Caller, Visitor};
-use super::{events, guard, proxy, responses, show, sign_in, submit};
+use super::{events, guard, proxy, responses, show, sign_in, single_sign_on, submit};
 use crate::command_line::VIEWER;
 use crate::shares::Work;
 use crate::ui::assets;
@@ -76,6 +76,11 @@ pub(super) async fn respond(site: Arc<Site>, peer: IpAddr, request: Request) -> 
         (false, "/sign-in") => sign_in::show(&caller),
         (true, "/sign-in") => sign_in::submit(caller, body).await,
         (true, "/sign-out") => sign_in::sign_out(&caller),
+        (false, single_sign_on::BEGIN) => Box::pin(single_sign_on::begin(&caller)).await,
+        (false, single_sign_on::RETURN) => {
+            let query = head.uri.query().unwrap_or_default();
+            Box::pin(single_sign_on::finish(&caller, query, &head.headers)).await
+        }
         _ => match caller.admit() {
             Ok(visitor) => {
                 let viewer = Arc::clone(&visitor.account.viewer);

@@ -66,6 +66,12 @@ impl Account {
         })
     }
 
+    /// An account from before its user's disconnection ends as soon as it learns of that.
+    fn is_same(&self, other: &Self) -> bool {
+        let [own, others] = [self, other].map(|account| account.viewer.connection.connector());
+        self.login == other.login && own.user() == others.user()
+    }
+
     fn is_refused(&self) -> bool {
         self.login.is_some() && self.viewer.connection.connector().was_refused()
     }
@@ -111,7 +117,7 @@ impl Sessions {
         self.expire();
         let mut all = self.0.lock();
         let mut accounts = all.values().map(|session| &session.account);
-        let same = accounts.find(|known| known.login == account.login);
+        let same = accounts.find(|known| known.is_same(&account));
         let account = same.cloned().unwrap_or(account);
         make_room(&all, &account);
         all.retain(|_, session| session.is_open());

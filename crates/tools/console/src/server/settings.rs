@@ -2,12 +2,15 @@
 
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use admin::connection::Connection;
 use anyhow::{Result, bail};
 use config::security::{Mechanism, Subnet, TlsConfig};
 use http_server::HttpMemory;
+
+use super::single_sign_on::SingleSignOn;
 
 /// The console's port, unless the user chooses another.
 pub const DEFAULT_PORT: u16 = 9680;
@@ -48,6 +51,8 @@ pub struct ConsoleSettings {
     pub connection: Connection,
     /// How visitors get in.
     pub access: Access,
+    /// The identity provider at which visitors can sign in, for [`Access::SignIn`] with OAUTHBEARER.
+    pub single_sign_on: Option<Arc<SingleSignOn>>,
     /// Whether the console offers changes.
     pub may_write: bool,
     /// Whether the console may listen beyond loopback without TLS or without sign-in.
@@ -77,6 +82,7 @@ impl ConsoleSettings {
             memory: HttpMemory::fixed(memory_bytes as usize),
             connection,
             access,
+            single_sign_on: None,
             may_write: false,
             is_insecure: false,
             tls: None,

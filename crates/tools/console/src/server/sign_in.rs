@@ -21,7 +21,7 @@ use crate::url::{Query, Url};
 /// The largest sign-in form. OAuth tokens with many claims take several kilobytes.
 const FORM_BYTES_MAX: usize = 32 * 1024;
 /// The parameter with the page that the visitor has asked for.
-const NEXT: &str = "next";
+pub(super) const NEXT: &str = "next";
 
 /// Sends a caller without a session to the sign-in, and from there back to its page.
 pub(super) fn ask(caller: &Caller) -> Response {
@@ -66,7 +66,8 @@ pub(super) async fn submit(caller: Caller, body: Body) -> Response {
     let again = |status, text: &str| form(&caller, offered, &entered, Some((status, text)));
     let connection = &site.settings.connection;
     let logins = entered.logins(offered, connection.security().tls.is_some());
-    let user = logins.first().and_then(user_of).unwrap_or_default();
+    let claimed = logins.first().and_then(user_of);
+    let user = claimed.clone().unwrap_or_default();
     if let Err(wait) = site.throttle.charge(caller.address, &user) {
         let wait = format::duration(i64::try_from(wait.as_millis()).unwrap_or(i64::MAX));
         let text = format!("Too many sign-ins from your address have failed. Try again in {wait}.");
@@ -75,7 +76,7 @@ pub(super) async fn submit(caller: Caller, body: Body) -> Response {
     let has_left_out_plain = entered.mechanism.is_none()
         && offered.contains(&Mechanism::Plain)
         && logins.iter().all(|login| login.mechanism() != Mechanism::Plain);
-    let outcome = log_in(site, logins).await;
+    let outcome = log_in(site, logins, claimed).await;
     if matches!(outcome, Err(Failure::Refused)) {
         audit::refused_sign_in(&user, caller.address);
     } else {
@@ -112,8 +113,24 @@ fn entered(form: &Query) -> Entered {
 }
 
 fn form(caller: &Caller, offered: &[Mechanism], entered: &Entered, failure: Option<(StatusCode, &str)>) -> Response {
+    form_at(&caller.url, caller, offered, entered, failure)
+}
+
+pub(super) fn form_at(
+    action: &Url,
+    caller: &Caller,
+    offered: &[Mechanism],
+    entered: &Entered,
+    failure: Option<(StatusCode, &str)>,
+) -> Response {
     let form = SignInForm {
-        action: &caller.url,
+        action,
+        provider: caller
+            .site
+            .settings
+            .single_sign_on
+            .as_ref()
+            .map(|it| it.provider.host()),
         cluster: &caller.site.settings.connection.bootstrap(),
         offered,
         entered,
@@ -123,11 +140,15 @@ fn form(caller: &Caller, offered: &[Mechanism], entered: &Entered, failure: Opti
 }
 
 /// Opens a session under a new id, in place of the browser's earlier one.
-fn enter(caller: &Caller, account: Arc<Account>) -> Response {
+pub(super) fn open_session(caller: &Caller, account: Arc<Account>, response: Response) -> Response {
     leave(caller);
     audit::signed_in(account.viewer.user.as_deref().unwrap_or_default(), caller.address);
     let (id, _) = caller.site.sessions.open(account);
-    responses::with_cookie(responses::redirect(&next(caller)), caller.cookie.set(&id))
+    responses::with_cookie(response, caller.cookie.set(&id))
+}
+
+fn enter(caller: &Caller, account: Arc<Account>) -> Response {
+    open_session(caller, account, responses::redirect(&next(caller)))
 }
 
 fn leave(caller: &Caller) {
@@ -136,6 +157,6 @@ fn leave(caller: &Caller) {
     }
 }
 
-fn next(caller: &Caller) -> Url {
+pub(super) fn next(caller: &Caller) -> Url {
     Url::parse(caller.url.get(NEXT).unwrap_or("/"))
 }

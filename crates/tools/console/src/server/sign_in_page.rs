@@ -4,6 +4,7 @@ use config::security::Mechanism;
 use maud::{Markup, html};
 
 use super::login::Entered;
+use super::single_sign_on::BEGIN;
 use crate::ui::form::Field;
 use crate::ui::{self, Tone, format, shell};
 use crate::url::Url;
@@ -12,6 +13,8 @@ use crate::url::Url;
 pub(super) struct SignInForm<'a> {
     pub(super) action: &'a Url,
     pub(super) cluster: &'a str,
+    /// The host of the identity provider, if the console has one.
+    pub(super) provider: Option<String>,
     pub(super) offered: &'a [Mechanism],
     /// The last attempt. Its secrets never go back to the browser.
     pub(super) entered: &'a Entered,
@@ -27,8 +30,12 @@ impl SignInForm<'_> {
                 h1 { "Sign in" }
                 p { "As a user of the cluster at " code { (self.cluster.split(',').next().unwrap_or_default()) } }
                 @if let Some(text) = self.failure { div role="alert" { (ui::note(Tone::Bad, format::prose(text))) } }
+                @if let Some(host) = &self.provider {
+                    a.button.primary href=(self.action.at(BEGIN)) { "Continue with " (host) }
+                    @if !passwords.is_empty() { p.or { "or" } }
+                }
                 @if !passwords.is_empty() { (self.with_password(&passwords)) }
-                @if !tokens.is_empty() {
+                @if !tokens.is_empty() && self.provider.is_none() {
                     @if !passwords.is_empty() { p.or { "or" } }
                     form method="post" action=(self.action) {
                         (Field::new("token", "OAuth token").required().password("off"))
@@ -60,7 +67,7 @@ impl SignInForm<'_> {
                     (Field::new("mechanism", "Mechanism")
                         .select(&choices, self.entered.mechanism.map_or("", Mechanism::name)))
                 }
-                button.primary { "Sign in" }
+                button.primary[self.provider.is_none()] { "Sign in" }
             }
         }
     }

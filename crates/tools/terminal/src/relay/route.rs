@@ -88,7 +88,8 @@ impl Route {
         while requests.forward_until(due, &mut client, &mut broker).await? {
             due = timeout(
                 LOGIN_WITHIN,
-                self.connector.reauthenticate(&mut broker, &self.client_id),
+                self.connector
+                    .reauthenticate(&mut broker, &opened.host, &self.client_id),
             )
             .await??;
         }

@@ -9,14 +9,15 @@
 
 use std::sync::Arc;
 
+use access::Principal;
 use bytes::Bytes;
-use client::SOFTWARE_NAME;
+use client::{OwnUser, SOFTWARE_NAME};
 use metadata::MetadataImage;
 use metadata::features::KAFKA_FEATURES;
 use types::ErrorCode;
 use wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use wire::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
-use wire::{CUT_OFF_TAG, advertised_min_version};
+use wire::{CUT_OFF_TAG, OWN_USER_TAG, advertised_min_version};
 
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::table;
@@ -52,6 +53,19 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
         && (!session.borrow().open || node.shared.lease.is_over())
     {
         response.unknown_tagged_fields.insert(CUT_OFF_TAG, Bytes::new());
+    }
+    let principal = &request.client.principal;
+    if is_own_tool && header.api_version >= FIRST_VERSION_WITH_FEATURES && *principal != Principal::anonymous() {
+        let user = OwnUser {
+            name: principal.name.clone(),
+            disconnected_at_ms: node
+                .shared
+                .image
+                .load()
+                .disconnected_at_ms(&principal.name)
+                .unwrap_or(0),
+        };
+        response.unknown_tagged_fields.insert(OWN_USER_TAG, user.encode());
     }
     respond(&header, &response)
 }

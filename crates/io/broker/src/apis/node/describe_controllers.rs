@@ -7,18 +7,24 @@ use std::sync::Arc;
 
 use access::{Operation, Resource, ResourceType};
 use rpc::proto::QuorumReplica;
+use wire::USER_GROUPS_TAG;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 
 use super::describe_cluster::{CONTROLLERS, wrong_endpoint};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess, denied};
 use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::own_calls::user_groups_call;
 use crate::context::{ApiRequest, NodeContext};
 
 pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let header = &request.header;
     let body: DescribeClusterRequest = decode(header, request.body.clone())?;
     let access = RequestAccess::new(&node, &request.client, header.api_key);
+    if let Some(call) = body.unknown_tagged_fields.get(&USER_GROUPS_TAG) {
+        let response = user_groups_call::handle(&node, &request.client, access, call.clone()).await;
+        return respond(header, &response);
+    }
     if let Err(code) = access.check(Operation::Alter, Resource::CLUSTER) {
         let response = DescribeClusterResponse::default()
             .with_error_code(code.code())

@@ -2,6 +2,7 @@
 
 pub(super) mod activity_call;
 pub(super) mod balance_call;
+pub(super) mod disconnect_call;
 pub(super) mod dry_run_call;
 pub(super) mod events_call;
 pub(super) mod kept_call;
@@ -12,3 +13,4 @@ pub(super) mod saved_offsets;
 pub(super) mod set_aside_logs;
 pub(super) mod skip_damage;
 pub(super) mod usage_call;
+pub(super) mod user_groups_call;

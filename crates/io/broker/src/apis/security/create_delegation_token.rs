@@ -76,6 +76,7 @@ async fn create(
             .collect(),
         max_lifetime_ms: limited_ms(body.max_lifetime_ms, settings.max_lifetime),
         period_ms: limited_ms(i64::MAX, settings.expiry_time),
+        disconnected_at_ms: client.disconnected_at_ms.unwrap_or(0),
     };
     let token = change_token(broker, client, Request::CreateToken(asked)).await?;
     Ok(CreateDelegationTokenResponse::default()

@@ -217,3 +217,46 @@ async fn the_tokens_of_another_user_need_an_acl() {
     lone.log_in("root");
     assert_eq!(lone.ask(3, &for_bob("Group")).await.error_code, 67);
 }
+
+#[tokio::test]
+async fn a_remembered_permission_ends_with_its_group_its_token_or_a_new_denial() {
+    use access::{Acl, Groups, Operation, PatternType, Permission, Resource, ResourceType};
+    use metadata::proto::{AccessControlEntry, UserGroups};
+
+    let lone = LoneBroker::secured(&[]).await;
+    let acl = |group: &str, permission| {
+        AccessControlEntry::from(&Acl {
+            resource_name: "t".to_owned(),
+            resource_type: ResourceType::Topic,
+            pattern_type: PatternType::Literal,
+            principal: format!("Group:{group}"),
+            host: "*".to_owned(),
+            operation: Operation::Write,
+            permission,
+        })
+    };
+    let store = |groups: &[&str]| {
+        let (user, groups) = ("ann".to_owned(), groups.iter().map(|it| (*it).to_owned()).collect());
+        lone.replay(UserGroups { user, groups }.into())
+    };
+    let log_in = |group: &str| lone.client.groups.set(Groups::new([group.to_owned()], false).into());
+    let may = |api: wire::ApiKey, operation| {
+        let access = crate::apis::access::RequestAccess::new(lone.context(), &lone.client, api as i16);
+        access.check(operation, Resource::topic("t")).is_ok()
+    };
+    let may_write = || may(wire::ApiKey::Produce, Operation::Write);
+    lone.replay(acl("a", Permission::Allow).into()).await;
+    assert!(!may_write());
+    store(&["a"]).await;
+    assert!(may_write() && may_write() && !may(wire::ApiKey::Fetch, Operation::Read));
+    store(&[]).await;
+    assert!(!may_write());
+    log_in("a");
+    assert!(may_write());
+    log_in("b");
+    assert!(!may_write());
+    log_in("a");
+    assert!(may_write());
+    lone.replay(acl("a", Permission::Deny).into()).await;
+    assert!(!may_write());
+}

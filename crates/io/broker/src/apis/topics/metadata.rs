@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ::metadata::proto::{Message as _, MutationClient, Origin};
+use ::metadata::proto::{Message as _, MutationClient};
 use ::metadata::{MetadataImage, PartitionRegistration, TopicImage};
 use access::{Operation, Resource};
 use bytes::Bytes;
@@ -26,6 +26,7 @@ use crate::apis::controller_call::account_of;
 use crate::apis::exchange::{ApiFault, Handled, decode, text, topic_id, topic_name, wire_topic};
 use crate::apis::is_internal;
 use crate::apis::listing::{Listing, may_keep};
+use crate::clients::ClientConnection;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, clients can request their authorized operations (KIP-430).
@@ -55,7 +56,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let wanted = wanted.map(without_doubles);
     let refused = if create {
         let account = account_of(&request.client, header.client_id.as_deref(), true);
-        let client = (account, request.client.origin());
+        let client = (account, &*request.client);
         create_missing(&broker, &access, wanted.as_deref().unwrap_or_default(), client).await
     } else {
         HashMap::new()
@@ -126,7 +127,7 @@ async fn create_missing(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
     wanted: &[MetadataRequestTopic],
-    client: (MutationClient, Origin),
+    (account, client): (MutationClient, &ClientConnection),
 ) -> HashMap<TopicName, ErrorCode> {
     let mut missing: Vec<TopicName> = {
         let image = broker.shared.image.load();
@@ -154,7 +155,7 @@ async fn create_missing(
         permitted.is_ok()
     });
     if !missing.is_empty() {
-        let results = create_topics(broker, &missing, Some(client)).await;
+        let results = create_topics(broker, &missing, Some((account, client.origin()))).await;
         let results = missing.into_iter().zip(results);
         refused.extend(results.filter_map(|(name, result)| Some((name, result.err()?.code))));
     }

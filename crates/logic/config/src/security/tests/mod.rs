@@ -9,6 +9,8 @@ use crate::sources::providers::NoSources;
 use crate::{BrokerScope, Properties, ProviderSources, ServerConfig, stored_without_effect};
 
 mod accepted;
+mod kerberos;
+mod strimzi;
 
 const NODE: &str = "process.roles=broker,controller\nnode.id=1\nlog.dirs=/a\ncontroller.quorum.voters=1@c:3\n\
     listeners=OUT://:1,IN://:2,C://:3\ncontroller.listener.names=C\ninter.broker.listener.name=IN\n";
@@ -219,7 +221,7 @@ fn each_mistake_names_its_key() {
         OUT:SSL | listener.security.protocol.map= & listeners=SSL://:1,C://:3 | which security protocol C has
         OUT:SSL | process.roles=broker & listeners=OUT://:1 & controller.listener.names=D | which security protocol D has
         OUT:SASL_SSL | a.b=c | sasl.enabled.mechanisms: the default, GSSAPI
-        OUT:SASL_SSL | sasl.enabled.mechanisms=GSSAPI | GSSAPI isn't supported
+        OUT:SASL_SSL | sasl.enabled.mechanisms=GSSAPI | GSSAPI (Kerberos) isn't served without
         OUT:SASL_SSL | sasl.enabled.mechanisms=PLAIN & sasl.jaas.config=<plain> user_a=geheim; | out.plain.sasl.jaas.config
         OUT:SASL_SSL | sasl.enabled.mechanisms=PLAIN & listener.name.out.plain.sasl.jaas.config=a.B required; | Java class
         OUT:SASL_SSL | sasl.enabled.mechanisms=PLAIN & listener.name.out.plain.sasl.jaas.config=<plain> a= & 'geheim'; | column
@@ -353,7 +355,7 @@ fn a_client_refuses_keys_that_it_cannot_honor() {
         "security.protocol=TLS",
         "ssl.crl.location=/a",
         "ssl.key.location=/missing",
-        "sasl.mechanism=GSSAPI",
+        "sasl.mechanism=NTLM",
         "sasl.client.callback.handler.class=a.B",
     ] {
         let error = client(&format!("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n{line}")).unwrap_err();

@@ -57,6 +57,7 @@ pub(super) fn change_event(record: &Record, before: &MetadataImage) -> Option<Cl
         Record::ForgetTopic(_) => Some(deletion(format!("purged topic {subject}"))),
         Record::RemoveTopic(_) | Record::KeptTopic(_) => Some(deletion(format!("deleted topic {subject}"))),
         Record::SetTopicAside(_) => Some(deletion(format!("set topic {subject} aside"))),
+        Record::UserDisconnection(_) | Record::UserGroups(_) => Some(as_logged(EventKind::Access)),
         Record::AccessControlEntry(entry) => acl_event(action, entry),
         Record::RemoveAccessControlEntry(removed) => acl_event(action, removed.acl.as_ref()?),
         Record::UserScramCredential(_) | Record::RemoveUserScramCredential(_) => Some(as_logged(EventKind::Access)),

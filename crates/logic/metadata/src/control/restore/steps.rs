@@ -153,8 +153,10 @@ fn step_of(record: &Record) -> Option<Step> {
             _ => Some(Step::BeforeBrokers),
         },
         Record::FeatureLevel(_)
+        | Record::UserDisconnection(_)
         | Record::ClientQuota(_)
         | Record::SchemaIds(_)
+        | Record::UserGroups(_)
         | Record::AccessControlEntry(_)
         | Record::UserScramCredential(_)
         | Record::DelegationToken(_) => Some(Step::BeforeBrokers),

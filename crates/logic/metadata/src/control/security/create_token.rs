@@ -1,7 +1,7 @@
 //! Creates a delegation token (KIP-48). Any user may do so without an ACL, so the number and size of tokens are
 //! limited.
 
-use types::TimestampMs;
+use types::{ErrorCode, TimestampMs};
 
 use super::limits::check_count;
 use crate::control::{ApiError, Decision};
@@ -21,6 +21,11 @@ pub(crate) fn create_token(
     request: &CreateTokenRequest,
     now: TimestampMs,
 ) -> Result<Decision<DelegationToken>, ApiError> {
+    // A request that was on its way during a disconnection would leave the user a login.
+    if image.disconnected_at_ms(&request.requester) > Some(request.disconnected_at_ms) {
+        let message = "an operator has disconnected the user";
+        return Err(ApiError::new(ErrorCode::DelegationTokenRequestNotAllowed, message));
+    }
     check_count(request.renewers.len(), RENEWERS_MAX, "renewers of a token")?;
     check_count(request.encoded_len(), TOKEN_BYTES_MAX, "bytes for the names in a token")?;
     let own = image

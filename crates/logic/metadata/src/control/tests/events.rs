@@ -57,7 +57,11 @@ fn a_deletion_names_its_user_in_the_log_and_to_those_who_may_know() {
     });
     let (user, host) = ("ann".to_owned(), "10.0.0.1".to_owned());
     cluster.request_all(&[ControlRequest {
-        origin: Some(Origin { user, host }),
+        origin: Some(Origin {
+            user,
+            host,
+            token_groups: None,
+        }),
         ..Request::DeleteTopics(deletion).into()
     }]);
     let logged = &cluster.changes[0];

@@ -21,7 +21,11 @@ fn secured() -> Cluster {
 
 fn origin(user: &str, host: &str) -> Origin {
     let (user, host) = (user.to_owned(), host.to_owned());
-    Origin { user, host }
+    Origin {
+        user,
+        host,
+        token_groups: None,
+    }
 }
 
 fn from(user: &str, request: Request) -> ControlRequest {
@@ -284,4 +288,30 @@ fn a_purge_needs_delete_on_the_topic_and_an_undelete_alter_on_the_cluster() {
         [31]
     );
     assert_eq!(codes(&mut cluster, "ann", purge), [0]);
+}
+
+fn join(groups: impl IntoIterator<Item = String>) -> Request {
+    Request::AlterUserGroups(AlterUserGroupsRequest {
+        user: "ann".to_owned(),
+        add: groups.into_iter().collect(),
+        remove: Vec::new(),
+    })
+}
+
+#[test]
+fn stored_groups_need_alter_a_finished_upgrade_and_valid_names() {
+    let (mut cluster, one) = (secured(), |name: &str| join([name.to_owned()]));
+    let too_many = join((0..=access::GROUPS_MAX).map(|number| number.to_string()));
+    for (user, request, expected) in [
+        ("ann", one("a"), ErrorCode::ClusterAuthorizationFailed),
+        ("root", one("*"), ErrorCode::InvalidRequest),
+        ("root", one(""), ErrorCode::InvalidRequest),
+        ("root", too_many, ErrorCode::PolicyViolation),
+        ("root", one("a"), ErrorCode::None),
+    ] {
+        assert_eq!(codes(&mut cluster, user, request), [i32::from(expected.code())]);
+    }
+    assert_eq!(cluster.image.acls().memberships().of("ann").names(), ["a"]);
+    let refusal = Cluster::at(crate::levels::Level::OLDEST, 1).request(one("a"));
+    assert!(refusal.error_message.contains("finished upgrade"));
 }

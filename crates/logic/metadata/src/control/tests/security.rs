@@ -76,6 +76,7 @@ fn create_token(id: &str, renewers: usize) -> Request {
         renewers: vec!["bob".to_owned(); renewers],
         max_lifetime_ms: 100,
         period_ms: 10,
+        disconnected_at_ms: 0,
     })
 }
 
@@ -229,6 +230,55 @@ fn a_token_is_renewed_up_to_its_lifetime_and_removed_after_its_expiry() {
         assert_eq!(expiry, expected, "{request:?}");
     }
     assert_eq!(cluster.image.delegation_tokens().count(), 0);
+}
+
+#[test]
+fn a_disconnection_needs_level_6_moves_forward_and_ends_the_users_tokens() {
+    let disconnect = |name: &str| {
+        let name = name.to_owned();
+        Request::DisconnectUser(DisconnectCall { name, force: false })
+    };
+    let mut upgrading = Cluster::at(crate::levels::Level::OLDEST, 1);
+    assert_eq!(
+        ask(&mut upgrading, disconnect("ann")),
+        Err(ErrorCode::UnsupportedVersion)
+    );
+
+    let mut cluster = Cluster::new(1);
+    cluster.now = TimestampMs(0);
+    ask(&mut cluster, create_token("t", 1)).unwrap();
+    assert_eq!(ask(&mut cluster, disconnect("")), Err(ErrorCode::InvalidRequest));
+    // Bob may only renew the token.
+    for (now, name, time_ms, tokens) in [(5, "bob", 5, 1), (7, "ann", 7, 0), (7, "ann", 8, 0), (3, "ann", 9, 0)] {
+        let before = cluster.image.clone();
+        assert!(!cluster.image.may_have_disconnected_since(&before));
+        cluster.now = TimestampMs(now);
+        ask(&mut cluster, disconnect(name)).unwrap();
+        assert!(cluster.image.may_have_disconnected_since(&before));
+        assert_eq!(cluster.image.disconnected_at_ms(name), Some(time_ms));
+        assert_eq!(cluster.image.delegation_tokens().count(), tokens);
+    }
+}
+
+#[test]
+fn a_connection_from_before_a_disconnection_gets_no_token() {
+    let mut cluster = Cluster::new(1);
+    cluster.now = TimestampMs(5);
+    let name = "root".to_owned();
+    ask(
+        &mut cluster,
+        Request::DisconnectUser(DisconnectCall { name, force: false }),
+    )
+    .unwrap();
+    let mut request = create_token("t", 1);
+    assert_eq!(
+        ask(&mut cluster, request.clone()),
+        Err(ErrorCode::DelegationTokenRequestNotAllowed)
+    );
+    if let Request::CreateToken(asked) = &mut request {
+        asked.disconnected_at_ms = 5;
+    }
+    ask(&mut cluster, request).unwrap();
 }
 
 #[test]

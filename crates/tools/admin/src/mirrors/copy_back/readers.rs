@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use access::{AclFilter, Acls, ResourceType, StandardAuthorizer};
+use access::{Acl, AclFilter, Acls, Permission, ResourceType, StandardAuthorizer};
 use anyhow::Result;
 use config::security::SaslLogin;
 
@@ -28,11 +28,12 @@ async fn compare(sides: &mut Sides, topics: BTreeSet<&str>) -> Result<Vec<Findin
         return Ok(Vec::new());
     };
     let open = || (StandardAuthorizer::new(Vec::new(), true), Acls::default());
-    let there = rules(&mut sides.source, true).await?.unwrap_or_else(open);
+    let mut there = rules(&mut sides.source, true).await?.unwrap_or_else(open);
+    there.1 = there.1.iter().cloned().map(without_group_denial).collect();
     // The caller reads the records anyway.
     let caller = match sides.source.brokers.connection().security().sasl {
         Some(SaslLogin::Plain { user, .. } | SaslLogin::Scram { user, .. }) => Some(format!("User:{user}")),
-        Some(SaslLogin::OAuthBearer(_)) | None => None,
+        Some(SaslLogin::OAuthBearer(_) | SaslLogin::Gssapi(_)) | None => None,
     };
     let findings = topics.into_iter().filter_map(|topic| {
         let mut readers = here.0.new_readers_on(&here.1, topic, (&there.0, &there.1), topic);
@@ -47,6 +48,14 @@ async fn compare(sides: &mut Sides, topics: BTreeSet<&str>) -> Result<Vec<Findin
         })
     });
     Ok(findings.collect())
+}
+
+/// Makes the DENY of a group match no client, because Apache Kafka ignores it, and another Klamm has other members.
+fn without_group_denial(mut acl: Acl) -> Acl {
+    if acl.permission == Permission::Deny && acl.group().is_some() {
+        acl.principal = "Nobody:".to_owned();
+    }
+    acl
 }
 
 /// The ACLs of a cluster's topics, or `None` without an authorizer. `assumed` stands for `allow.everyone.if.no.acl.found`

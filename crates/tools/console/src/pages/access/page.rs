@@ -28,6 +28,7 @@ pub(crate) async fn page(visit: &Visit) -> Page {
     let load = async move { Rules::load(&viewer).await };
     let rules = at_hand(&visit.viewer, "rules", AGE_MAX, load).await;
     let content = match &rules {
+        Some(Ok(rules)) if tab == "check" => question::answer(visit, &rules.acls).await,
         Some(Ok(rules)) => content(visit, tab, rules),
         Some(Err(problem)) => problem.render(),
         None => ui::loading(),
@@ -59,7 +60,6 @@ pub(crate) async fn page(visit: &Visit) -> Page {
 
 fn content(visit: &Visit, tab: &str, rules: &Rules) -> Markup {
     let table = match tab {
-        "check" => return question::answer(visit, &rules.acls),
         "users" => rules.users.as_ref().map(|all| users::table(visit, all, rules)),
         "quotas" => rules.quotas.as_ref().map(|all| quotas::table(visit, all)),
         _ => return acls::all(visit, &rules.acls),

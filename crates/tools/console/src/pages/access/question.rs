@@ -1,14 +1,17 @@
 //! "May this user do that?" The answer is that of `klamm acl check`.
 
+use std::sync::Arc;
+
 use access::{Acl, Action, Operation, Resource, ResourceType};
-use admin::acls::Question;
+use admin::acls::{Membership, Question, membership};
 use maud::{Markup, Render, html};
 
 use super::acls::no_authorizer;
-use super::rules::Acls;
+use super::rules::{AGE_MAX, Acls};
 use super::words::{self, named};
 use crate::command_line::CommandLine;
-use crate::problem::Answer;
+use crate::pages::at_hand::at_hand;
+use crate::problem::{Answer, Problem};
 use crate::ui::form::{self, Field};
 use crate::ui::{self, Tone, format};
 use crate::url::Url;
@@ -31,15 +34,35 @@ pub(super) fn fields(url: &Url) -> Markup {
 }
 
 /// The answer to the question in the URL.
-pub(super) fn answer(visit: &Visit, acls: &Answer<Acls>) -> Markup {
-    match acls {
-        Ok(Some(acls)) => decide(visit, acls).unwrap_or_else(|error| ui::note(Tone::Warning, error)),
-        Ok(None) => no_authorizer(),
-        Err(problem) => problem.render(),
+pub(super) async fn answer(visit: &Visit, acls: &Answer<Acls>) -> Markup {
+    let acls = match acls {
+        Ok(Some(acls)) => acls,
+        Ok(None) => return no_authorizer(),
+        Err(problem) => return problem.render(),
+    };
+    let shown =
+        |groups: &Membership| decide(visit, acls, groups).unwrap_or_else(|error| ui::note(Tone::Warning, error));
+    let (viewer, who) = (
+        Arc::clone(&visit.viewer),
+        visit.url.get("who").unwrap_or_default().trim().to_owned(),
+    );
+    if who.is_empty() || acls.iter().all(|acl| acl.group().is_none()) {
+        return shown(&Membership::default());
+    }
+    let key = format!("groups of user {who}");
+    let load = async move {
+        membership(&mut viewer.any_broker().await?, &who)
+            .await
+            .map_err(Problem::from)
+    };
+    match at_hand(&visit.viewer, &key, AGE_MAX, load).await {
+        Some(Ok(groups)) => shown(&groups),
+        Some(Err(problem)) => problem.render(),
+        None => ui::loading(),
     }
 }
 
-fn decide(visit: &Visit, acls: &[Acl]) -> Result<Markup, String> {
+fn decide(visit: &Visit, acls: &[Acl], groups: &Membership) -> Result<Markup, String> {
     let text = |key| visit.url.get(key).unwrap_or_default().trim();
     let resource_type = named(ResourceType::VALUES, ResourceType::name, text("kind")).unwrap_or(ResourceType::Topic);
     let operation = named(Operation::VALUES, Operation::name, text("may")).unwrap_or(Operation::Read);
@@ -57,11 +80,16 @@ fn decide(visit: &Visit, acls: &[Acl]) -> Result<Markup, String> {
         name: &name,
     };
     let question = Question::new(user, host, Action { operation, resource });
-    let decision = question.map_err(|error| words::sentence_of(&error))?.decide(acls);
+    let decision = question
+        .map_err(|error| words::sentence_of(&error))?
+        .decide(acls, groups);
     let line = CommandLine::new(&visit.viewer, ["acl", "check"]).name(user);
     let line = words::with_resource(line.name(words::argument(operation)), resource_type, &name);
     let (tone, verdict) = match decision.check.answer() {
         types::Answer::Yes => (Tone::Good, "Yes"),
+        types::Answer::Unchecked if decision.unless.iter().any(|it| it.contains("give --member-of")) => {
+            (Tone::Warning, "With some tokens")
+        }
         types::Answer::Unchecked => (Tone::Warning, "From some addresses"),
         // Brokers don't show their super users, so only the ACLs' answer is known.
         types::Answer::No if decision.acl.is_some() => (Tone::Bad, "Denied"),
@@ -74,7 +102,7 @@ fn decide(visit: &Visit, acls: &[Acl]) -> Result<Markup, String> {
         }
         @if let Some(acl) = &decision.acl { p { (words::rule(acl)) } }
         @for condition in &decision.unless {
-            p { "The answer differs if " (format::name(&condition.replace("give --host", "enter an address"))) "." }
+            p { "The answer differs if " (format::name(&condition.replace("give --host", "enter an address").replace("give --member-of", "through a group of the token"))) "." }
         }
     };
     Ok(html! { (ui::note(tone, html! { div.verdict { (reasons) } })) (ui::command(line.options("--host", host))) })
@@ -109,7 +137,9 @@ mod tests {
                 ["warning", "GROUP", "only supports"],
             ),
         ] {
-            let shown = answer(&Visit::of(&format!("/access?{query}")), &acls).into_string();
+            let shown = answer(&Visit::of(&format!("/access?{query}")), &acls)
+                .await
+                .into_string();
             assert!(expected.iter().all(|text| shown.contains(text)), "{query}: {shown}");
         }
     }

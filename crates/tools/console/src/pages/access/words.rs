@@ -104,8 +104,10 @@ pub(super) fn permission(acl: &Acl) -> Markup {
 
 /// The ACL's user. A principal of another type keeps its type.
 pub(super) fn user(acl: &Acl) -> Markup {
+    // A user whose name looks like a group keeps its type, too.
+    let name = Some(user_name(&acl.principal)).filter(|name| admin::acls::group_name(name).is_none());
     html! {
-        @if acl.principal == "User:*" { em { "every user" } } @else { (format::name(user_name(&acl.principal))) }
+        @if acl.principal == "User:*" { em { "every user" } } @else { (format::name(name.unwrap_or(&acl.principal))) }
     }
 }
 

@@ -202,6 +202,7 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::BrokerUnreachable
         | CareKind::AddressShared
         | CareKind::InternalTopicMissing
+        | CareKind::IdentityProviderFails
         | CareKind::LogDirOffline
         | CareKind::LogDirFull
         | CareKind::CopyKeepsLoss
