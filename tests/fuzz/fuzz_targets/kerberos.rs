@@ -4,7 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[allow(dead_code)]
+#[allow(dead_code, reason = "the seeded tests use the rest")]
 #[path = "../../../crates/logic/kerberos/tests/fuzz/any_bytes.rs"]
 mod any_bytes;
 
