@@ -145,6 +145,7 @@ impl SaslClient {
         let has_no_token = matches!(&outcome, Err(ConnectError::Token(error)) if error.is_refusal());
         if has_no_token || matches!(outcome, Err(ConnectError::Refused(_))) {
             self.was_refused.store(true, Ordering::Relaxed);
+            self.tokens.iter().for_each(Retriever::note_refusal);
         }
         outcome
     }

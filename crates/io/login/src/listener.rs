@@ -47,6 +47,8 @@ pub struct SecuredListener {
     pub(crate) offers: Vec<Offer>,
     pub(crate) scram: ScramCredentials,
     pub(crate) reserved: Option<ReservedNames>,
+    /// Whether other nodes log in to this listener with OAuth tokens.
+    pub(crate) has_nodes_with_tokens: bool,
     pub(crate) groups: GroupRules,
     pub(crate) login_max_bytes: usize,
     pub(crate) failure_delay: Duration,
@@ -268,6 +270,8 @@ impl SecuredListener {
             token_id: proof.token_id,
             is_provisional: proof.is_provisional,
             issued_at_ms: proof.issued_at_ms,
+            token_ends_at: (proof.issued_at_ms.and(proof.expires_at_ms))
+                .and_then(|at_ms| Instant::now().checked_add(left(at_ms))),
             ends_at: lifetime.and_then(|lifetime| Instant::now().checked_add(lifetime)),
             renewed_at: earlier.map(|_| began),
         })

@@ -22,7 +22,7 @@ use crate::metrics::LoginMetrics;
 use crate::nodes::NodeRules;
 use crate::pending::PendingLogins;
 use crate::reload::{Followed, Stores};
-use crate::subjects::ReservedNames;
+use crate::subjects::{ReservedNames, has_nodes_with_tokens};
 use crate::token_groups::GroupRules;
 
 /// A node's keystores, keys and logins, loaded at startup. The default has no TLS, SASL or authorization.
@@ -165,6 +165,7 @@ impl NodeSecurity {
             offers,
             scram: scram_credentials(config, name, settings),
             reserved: ReservedNames::of(config, name, settings),
+            has_nodes_with_tokens: has_nodes_with_tokens(config, name),
             groups: GroupRules::new(config, settings),
             login_max_bytes: settings.login_max_bytes,
             failure_delay: settings.failure_delay,

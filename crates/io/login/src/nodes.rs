@@ -5,6 +5,8 @@
 //! - NODE-2: on an SSL listener, the peer must present a trusted certificate, even with `ssl.client.auth=none`. On a
 //!   listener with SASL, the peer's SASL login is enough.
 //! - NODE-3: with `klamm.cluster.secret.required`, the peer must prove that it knows the cluster secret.
+//! - NODE-4: gRPC has no re-authentication, so a connection ends with its OAuth token, and with a disconnection of its
+//!   user. Where nodes log in with tokens, a super user's outlives its token: the cluster must not depend on the provider.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -16,7 +18,7 @@ use sasl::scram::ScramCredential;
 use thiserror::Error;
 use tls::Stream;
 use tls::panics::contain;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::credentials::Images;
 use crate::failure::Failure;
@@ -88,11 +90,15 @@ impl NodeSecurity {
             .filter(|authorizer| !authorizer.is_super_user(&principal));
         // A node stays connected when the nodes' SCRAM credential changes, so that an accident doesn't stop the cluster.
         // It can't log in with another password before its restart.
-        let session = session.filter(|session| session.scram.is_some() && !session.is_of_configured_user());
+        let session = session.filter(|session| session.scram.is_none() || !session.is_of_configured_user());
         if authorizer.is_none() && session.is_none() && stores.is_none() {
             return Some((stream, None));
         }
-        let images = Arc::clone(images);
+        let token_ends_at = session.as_ref().and_then(|session| {
+            let may_be_node = session.listener.has_nodes_with_tokens && authorizer.is_none();
+            session.token_ends_at.filter(|_| !may_be_node)
+        });
+        let (images, last_disconnection_ms) = (Arc::clone(images), images().disconnected_at_ms(&principal.name));
         let holds = move || {
             let requester = Requester {
                 principal: &principal,
@@ -101,6 +107,8 @@ impl NodeSecurity {
             };
             stores.as_ref().is_none_or(|stores| !stores.is_outdated())
                 && session.as_ref().is_none_or(|session| !session.is_revoked())
+                && token_ends_at.is_none_or(|at| Instant::now() < at)
+                && images().disconnected_at_ms(&principal.name) <= last_disconnection_ms
                 && has_cluster_action(authorizer.as_deref(), requester, &images)
         };
         Some((stream, Some(Box::new(holds))))

@@ -43,6 +43,8 @@ pub struct Session {
     pub(crate) is_provisional: bool,
     /// When the session's OAuth token was issued.
     pub(crate) issued_at_ms: Option<i64>,
+    /// When that token expires. `connections.max.reauth.ms` can end the session earlier.
+    pub(crate) token_ends_at: Option<Instant>,
     pub(crate) ends_at: Option<Instant>,
     pub(crate) renewed_at: Option<Instant>,
 }

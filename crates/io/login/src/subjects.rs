@@ -24,6 +24,17 @@ pub(crate) struct ReservedNames {
     trusted: Vec<String>,
 }
 
+/// Whether nodes log in to this listener with OAuth tokens.
+pub(crate) fn has_nodes_with_tokens(config: &ServerConfig, listener: &str) -> bool {
+    let (listeners, security) = (&config.listeners, &config.security);
+    let is_oauth = |login: &Option<SaslLogin>| matches!(login, Some(SaslLogin::OAuthBearer(_)));
+    if listeners.controller_names.iter().any(|it| it == listener) {
+        is_oauth(&security.to_controllers.sasl)
+    } else {
+        listeners.inter_broker == listener && is_oauth(&security.to_brokers.sasl)
+    }
+}
+
 impl ReservedNames {
     /// `None` if names give no rights, or if the listener takes unsigned tokens, which anybody can write for any name.
     pub(crate) fn of(config: &ServerConfig, name: &str, listener: &ListenerSecurity) -> Option<Self> {
@@ -34,17 +45,8 @@ impl ReservedNames {
             return None;
         }
         let mut names = Self::of_node(security);
-        let own = if config.listeners.controller_names.iter().any(|it| it == name) {
-            security.to_controllers.sasl.as_ref()
-        } else {
-            security
-                .to_brokers
-                .sasl
-                .as_ref()
-                .filter(|_| config.listeners.inter_broker == name)
-        };
         // Nodes that log in with tokens are super users, and their settings don't show their subjects.
-        if !matches!(own, Some(SaslLogin::OAuthBearer(_))) {
+        if !has_nodes_with_tokens(config, name) {
             names.configured.extend(authorizer.super_users.iter().cloned());
         }
         Some(names)

@@ -158,8 +158,12 @@ impl Node {
     /// Connects to the controller's listener as another node, which logs in as the user `name` and has these
     /// `settings`.
     async fn call(&self, name: &str, settings: &str) -> Result<Option<Permission>, String> {
+        self.call_with(user(name), settings).await
+    }
+
+    async fn call_with(&self, connector: Connector, settings: &str) -> Result<Option<Permission>, String> {
         let greeter = Greeter {
-            connector: user(name),
+            connector,
             secret: config(settings).security.cluster_secret,
             refusals: logging::Reminder::default(),
             failed: crate::FailedLogins::default(),

@@ -104,6 +104,21 @@ impl Retriever {
         self.token_at(now_ms()).await
     }
 
+    /// Notes that a node has refused the token. The identity provider is then soon asked for another one.
+    pub fn note_refusal(&self) {
+        self.note_refusal_at(now_ms());
+    }
+
+    pub(crate) fn note_refusal_at(&self, now_ms: i64) {
+        // The lock is held for long only by a renewal.
+        if let Source::Grant(grant) = &self.source
+            && let Ok(mut cache) = grant.cache.try_lock()
+            && let Some(cached) = &mut *cache
+        {
+            cached.renew_at_ms = cached.renew_at_ms.min(now_ms + RETRY_MS);
+        }
+    }
+
     pub(crate) async fn token_at(&self, now_ms: i64) -> Result<Secret, OAuthError> {
         let token = match &self.source {
             Source::Grant(grant) => grant.token(now_ms).await.map_err(|error| error.about(&grant.endpoint)),

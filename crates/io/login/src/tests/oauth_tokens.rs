@@ -4,6 +4,22 @@ use config::security::{JwksConfig, OAuthLogin, OAuthValidation, Setting, TlsConf
 
 use super::*;
 
+fn bearer(token: &str) -> Connector {
+    let source = Setting {
+        key: String::new(),
+        value: TokenSource::Given(Secret::new(token)),
+    };
+    let extensions = Vec::new();
+    let sasl = Some(SaslLogin::OAuthBearer(OAuthLogin { source, extensions }));
+    Connector::new(&ClientSecurity { tls: None, sasl }).unwrap()
+}
+
+/// A token that expires in less than three hours.
+fn unsigned_token(subject: &str, issued: f64) -> String {
+    let claims = URL_SAFE_NO_PAD.encode(format!(r#"{{"sub":"{subject}","iat":{issued},"exp":9999}}"#));
+    format!("{}.{claims}.", URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#))
+}
+
 /// A node whose listener B also takes PLAIN, and tokens that the key of `testdata/jwks.json` has signed.
 async fn with_provider(more: &str) -> Node {
     let mut config = config(&format!(
@@ -39,15 +55,7 @@ async fn with_provider(more: &str) -> Node {
 #[tokio::test]
 async fn a_token_acts_as_a_super_user_or_a_user_with_a_password_only_if_it_is_trusted() {
     let token = std::fs::read_to_string("testdata/dave.jwt").unwrap();
-    let login = OAuthLogin {
-        source: Setting {
-            key: String::new(),
-            value: TokenSource::Given(Secret::new(token.trim())),
-        },
-        extensions: Vec::new(),
-    };
-    let sasl = Some(SaslLogin::OAuthBearer(login));
-    let dave = Connector::new(&ClientSecurity { tls: None, sasl }).unwrap();
+    let dave = bearer(token.trim());
     let is_super = AUTHORIZER.replace("User:node", "User:node;User:dave");
     let is_listed = format!("{AUTHORIZER}\nlistener.name.b.plain.sasl.jaas.config={PLAIN} user_dave=listed;");
     for (settings, is_accepted) in [
@@ -80,18 +88,9 @@ async fn a_disconnection_refuses_the_tokens_that_were_issued_until_then() {
         listener.name.b.oauthbearer.sasl.jaas.config=\
         org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=n;";
     let node = Node::blank(settings).await.in_cluster();
-    let token = |issued: f64| {
-        let claims = URL_SAFE_NO_PAD.encode(format!(r#"{{"sub":"dave","iat":{issued},"exp":9999}}"#));
-        format!("{}.{claims}.", URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#))
-    };
+    let token = |issued: f64| unsigned_token("dave", issued);
     let log_in = async |issued: f64| {
-        let source = Setting {
-            key: String::new(),
-            value: TokenSource::Given(Secret::new(token(issued))),
-        };
-        let extensions = Vec::new();
-        let sasl = Some(SaslLogin::OAuthBearer(OAuthLogin { source, extensions }));
-        let connector = Connector::new(&ClientSecurity { tls: None, sasl }).unwrap();
+        let connector = bearer(&token(issued));
         node.log_in("B", &connector).await.map(|pair| pair.1.session.unwrap())
     };
     let earlier = log_in(0.5).await.unwrap();
@@ -135,5 +134,40 @@ async fn no_delegation_token_leads_around_the_groups_of_an_oauth_token() {
         let token = connector("id", token_password(&Secret::new("key"), "id"), true);
         let (_opened, peer) = node.log_in("B", &token).await.unwrap();
         assert_eq!(peer.token_groups().is_incomplete(), is_incomplete, "{settings} {owner}");
+    }
+}
+
+#[tokio::test]
+async fn an_internal_connection_ends_with_a_disconnection_and_with_its_token() {
+    let settings = format!(
+        "{AUTHORIZER}\nlistener.name.c.sasl.enabled.mechanisms=OAUTHBEARER,SCRAM-SHA-256\n\
+         listener.name.c.oauthbearer.sasl.jaas.config=\
+         org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=n;"
+    );
+    for mechanism_of_nodes in ["SCRAM-SHA-256", "OAUTHBEARER"] {
+        let settings = format!("{settings}\nsasl.mechanism.controller.protocol={mechanism_of_nodes}");
+        let node = Node::blank(&settings).await.in_cluster();
+        node.replay(proto::ClusterLevel { level: 6 });
+        let call = async |subject: &str, issued: f64| {
+            let permission = node.call_with(bearer(&unsigned_token(subject, issued)), "").await;
+            permission.unwrap().unwrap()
+        };
+        let with_password = node.call("alice", "").await.unwrap().unwrap();
+        let earlier = [call("dave", 0.5).await, call("node", 0.5).await, with_password];
+        for (holds, name) in earlier.iter().zip(["dave", "node", "alice"]) {
+            assert!(holds(), "{name}");
+            let name = name.to_owned();
+            node.replay(proto::UserDisconnection { name, time_ms: 500 });
+            assert!(!holds());
+        }
+
+        let (user, super_user) = (call("dave", 0.6).await, call("node", 0.6).await);
+        tokio::time::pause();
+        tokio::time::advance(2 * HOUR).await;
+        assert!(user() && super_user(), "connections.max.reauth.ms doesn't apply");
+        tokio::time::advance(HOUR).await;
+        assert!(!user());
+        assert_eq!(super_user(), mechanism_of_nodes == "OAUTHBEARER");
+        tokio::time::resume();
     }
 }

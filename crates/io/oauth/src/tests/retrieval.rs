@@ -59,6 +59,17 @@ async fn a_granted_token_is_shared_renewed_and_kept_during_an_outage() {
 }
 
 #[tokio::test]
+async fn a_token_that_a_node_refuses_is_replaced_but_not_at_each_login() {
+    let provider = Provider::start("http").await;
+    let retriever = grant(&provider);
+    for (after_ms, offered, used) in [(0, "a", "a"), (999, "b", "a"), (1000, "c", "c"), (1001, "d", "c")] {
+        provider.answer(200, json!({ "access_token": offered, "expires_in": 3600 }));
+        assert_eq!(retriever.token_at(NOW_MS + after_ms).await.unwrap().expose(), used);
+        retriever.note_refusal_at(NOW_MS + after_ms);
+    }
+}
+
+#[tokio::test]
 async fn refused_credentials_are_neither_shown_nor_repeated_at_once() {
     let provider = Provider::start("http").await;
     provider.answer(
