@@ -354,6 +354,14 @@ unsecuredLoginStringClaim_sub=node;`,
       await signIn(page, "bob");
       await see(records(page), "first-order");
 
+      // Without a tab, the console has a page's answers from before the disconnection.
+      const topics = new URL("/topics", page.url()).href;
+      await page.goto("about:blank");
+      const listsTopic = async () => (await (await page.request.get(topics)).text()).includes("orders");
+      assert.ok(await listsTopic());
+      await nodes.run("user disconnect bob");
+      assert.equal(await listsTopic(), false);
+
       await provider.start();
       await until("a healthy cluster", () => nodes.run("cluster describe"));
       assert.ok(await isAccepted());

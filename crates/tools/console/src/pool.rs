@@ -67,6 +67,17 @@ impl Pool {
         self.0.connect().await.map(drop)
     }
 
+    /// Makes one request, on a new connection if a broker has closed the pooled one. A silent cluster gets a second.
+    pub(crate) async fn probe(&self) {
+        let probe = async {
+            match self.lease().await?.refresh(Some(&[])).await {
+                Ok(_) => Ok(()),
+                Err(_) => self.log_in().await,
+            }
+        };
+        drop(timeout(REFRESH_WAIT, probe).await);
+    }
+
     /// Borrows pooled connections, or else connects.
     pub(crate) async fn lease(&self) -> Result<Lease> {
         let pool = &self.0;

@@ -85,6 +85,11 @@ impl Viewer {
         self.pool.log_in().await
     }
 
+    /// Makes one request, to learn whether the brokers still serve the principal.
+    pub(crate) async fn probe(&self) {
+        self.pool.probe().await;
+    }
+
     /// Forgets the recent answers, so that the next page shows a change.
     pub(crate) fn forget_recent(&self) {
         self.recent.clear();

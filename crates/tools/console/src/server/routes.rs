@@ -81,7 +81,7 @@ pub(super) async fn respond(site: Arc<Site>, peer: IpAddr, request: Request) -> 
             let query = head.uri.query().unwrap_or_default();
             Box::pin(single_sign_on::finish(&caller, query, &head.headers)).await
         }
-        _ => match caller.admit() {
+        _ => match Box::pin(caller.admit()).await {
             Ok(visitor) => {
                 let viewer = Arc::clone(&visitor.account.viewer);
                 VIEWER

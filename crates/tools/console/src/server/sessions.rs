@@ -98,6 +98,15 @@ impl Session {
         is_open
     }
 
+    /// Asks the cluster whether the session may go on. A page can be made of earlier answers alone, and a disconnected
+    /// user must not get it.
+    pub(super) async fn is_confirmed(&self) -> bool {
+        if self.account.login.is_some() {
+            self.account.viewer.probe().await;
+        }
+        self.is_open()
+    }
+
     fn is_open(&self) -> bool {
         !self.is_closed.load(Ordering::Relaxed)
             && self.began.elapsed() < LIFE_MAX

@@ -38,8 +38,11 @@ pub(super) struct Visitor {
 
 impl Caller {
     /// Lets the caller in, or hands it back.
-    pub(super) fn admit(self) -> Result<Visitor, Box<Self>> {
-        let session = self.session_id.as_ref().and_then(|id| self.site.sessions.find(id));
+    pub(super) async fn admit(self) -> Result<Visitor, Box<Self>> {
+        let session = match self.session_id.as_ref().and_then(|id| self.site.sessions.find(id)) {
+            Some(session) if session.is_confirmed().await => Some(session),
+            _ => None,
+        };
         let is_open = self.site.settings.access == Access::Open;
         let open = self.site.shared.as_ref().filter(|_| is_open);
         match session.as_ref().map(|session| &session.account).or(open).cloned() {
