@@ -39,6 +39,8 @@ const OLD_LEVEL: &str = "the cluster's format level is too old for this release:
 const NAMED: usize = 20;
 const NOT_SEEN: &str = "by the ISRs and the quorum only: `klamm cluster safe-to-stop` also looks for damaged records, \
     silent brokers and other nodes' expired certificates";
+const WITHOUT_KEYS: &str =
+    "warning: the identity provider's keys don't load, so the node may refuse all OAuth tokens after a restart\n";
 const STALE: &str = "this node's metadata lags behind the active controller's";
 
 /// The state behind the endpoints. The broker and the controller are set when they start.
@@ -381,11 +383,9 @@ async fn ready(State(health): State<Arc<NodeHealth>>, uri: Uri) -> impl IntoResp
 }
 
 async fn safe_to_stop(State(health): State<Arc<NodeHealth>>) -> impl IntoResponse {
-    let certificates = health.security.findings();
-    if let Some(refused) = certificates
-        .iter()
-        .find(|it| it.kind() == FindingKind::CertificateRefused)
-    {
+    let findings = health.security.findings();
+    let found = |kind: FindingKind| findings.iter().find(|it| it.kind() == kind);
+    if let Some(refused) = found(FindingKind::CertificateRefused) {
         let text = format!("not safe to stop: the node couldn't join again: {}\n", refused.reason);
         return (StatusCode::SERVICE_UNAVAILABLE, text);
     }
@@ -393,12 +393,16 @@ async fn safe_to_stop(State(health): State<Arc<NodeHealth>>) -> impl IntoRespons
     if let Some(risks) = check.look("the ISRs and the metadata quorum", health.risks().await) {
         explain(&risks, health.most_named(), &mut check);
     }
+    let warning = found(FindingKind::IdentityProviderFails).map_or("", |_| WITHOUT_KEYS);
     match check.faults() {
-        _ if check.is_yes() => (StatusCode::OK, format!("safe to stop\n{NOT_SEEN}\n")),
-        [] => (StatusCode::SERVICE_UNAVAILABLE, format!("not safe to stop: {check}\n")),
+        _ if check.is_yes() => (StatusCode::OK, format!("safe to stop\n{NOT_SEEN}\n{warning}")),
+        [] => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("not safe to stop: {check}\n{warning}"),
+        ),
         faults => (
             StatusCode::SERVICE_UNAVAILABLE,
-            format!("not safe to stop:\n{}\n", faults.join("\n")),
+            format!("not safe to stop:\n{}\n{warning}", faults.join("\n")),
         ),
     }
 }

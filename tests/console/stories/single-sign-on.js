@@ -28,6 +28,7 @@ async function start(stage, { count = 1, isProviderUp = true, publicUrl = "" } =
   if (isProviderUp) await provider.start();
   const addresses = await Promise.all(Array.from({ length: count }, async () => `127.0.0.1:${await freePort()}`));
   const keys = `${provider.issuer}/jwks`;
+  const health = `127.0.0.1:${await freePort()}`;
   const settings = (/** @type {number} */ id) => [
     "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
     "connection.failed.authentication.delay.ms=0",
@@ -41,6 +42,7 @@ async function start(stage, { count = 1, isProviderUp = true, publicUrl = "" } =
     "sasl.oauthbearer.sub.claim.name=username",
     "klamm.oauth.groups.claim=groups",
     `klamm.console.listener=${id === 1 ? origin : ""}`,
+    `klamm.http.listener=${id === 1 ? health : ""}`,
     `klamm.console.oidc.issuer=${provider.issuer}`,
     "klamm.console.oidc.client.id=console",
     `klamm.console.oidc.client.secret=${CLIENT_SECRET}`,
@@ -57,7 +59,7 @@ async function start(stage, { count = 1, isProviderUp = true, publicUrl = "" } =
     await page.goto(url);
     return page;
   };
-  return { nodes, provider, addresses, origin, browse };
+  return { nodes, provider, addresses, origin, health, browse };
 }
 
 /** @param {Page} page */
@@ -337,8 +339,9 @@ unsecuredLoginStringClaim_sub=node;`,
   {
     name: "single sign-on: a node starts while the provider is down, and passwords work meanwhile",
     async run(stage) {
-      const { nodes, provider, addresses, browse } = await start(stage, { isProviderUp: false });
+      const { nodes, provider, addresses, health, browse } = await start(stage, { isProviderUp: false });
       await assert.rejects(nodes.run("cluster describe"), /identity provider's keys on node 1, listener USERS: .*jwks/);
+      assert.match(await (await fetch(`http://${health}/safe-to-stop`)).text(), /identity provider's keys don't load/);
       const isAccepted = () => stage.own(new BareClient(addresses[0])).logIn(provider.token());
       assert.equal(await isAccepted(), false);
 
