@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use config::security::{ClientSecurity, SaslLogin, Store, TlsConfig, TokenSource};
 use config::{ConfigErrors, NoSources, Properties, nearest, shown_key};
+use metadata::levels::Level;
 use metadata::proto::MirrorSetting;
 use metadata::schemas::IGNORE_KEY;
 use thiserror::Error;
@@ -88,6 +89,18 @@ impl MirrorSettings {
     #[must_use]
     pub fn takes_topic(&self, name: &str) -> bool {
         name != "__remote_log_metadata" && self.topics.takes(name)
+    }
+
+    /// Checks that every broker of a cluster at `level` can use the settings.
+    ///
+    /// # Errors
+    /// The key that an older broker would refuse.
+    pub fn check_level(&self, level: Level) -> Result<(), SettingsError> {
+        if level < Level::KERBEROS && matches!(self.security.sasl, Some(SaslLogin::Gssapi(_))) {
+            let reason = "GSSAPI needs a finished upgrade: run `klamm cluster upgrade finish`";
+            return Err(SettingsError::invalid("sasl.mechanism", reason));
+        }
+        Ok(())
     }
 
     /// Checks a mirror's settings.
@@ -281,6 +294,16 @@ mod tests {
             let error = MirrorSettings::parse(&settings(&format!("{LOGIN}{line}"))).unwrap_err();
             assert!(error.to_string().contains(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn kerberos_needs_a_finished_upgrade() {
+        let kerberos = "sasl.mechanism=GSSAPI\nsasl.kerberos.principal=a\nsasl.kerberos.keytab.base64=BQI=\n\
+                        sasl.kerberos.krb5.conf=[realms]";
+        let parse = |more: &str| MirrorSettings::parse(&settings(&format!("{LOGIN}{more}"))).unwrap();
+        assert!(parse("").check_level(Level::OLDEST).is_ok());
+        assert!(parse(kerberos).check_level(Level::OLDEST).is_err());
+        assert!(parse(kerberos).check_level(Level::KERBEROS).is_ok());
     }
 
     #[test]

@@ -45,6 +45,7 @@ impl Source {
         cluster_id: Option<&str>,
     ) -> Result<Arc<Self>, Refusal> {
         let settings = MirrorSettings::parse(settings)?;
+        settings.check_level(mirrors.image().level())?;
         let security = settings.security.clone();
         let connector = mirrors.replicas.pool().run(move || Connector::new(&security)).await;
         let connector = connector.ok_or_else(|| Refusal::new(ErrorCode::RequestTimedOut, "the broker stops"))?;
