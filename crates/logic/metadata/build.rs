@@ -25,6 +25,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "mirror_changes.proto",
         "mirror_calls.proto",
         "misfits.proto",
+        "policies.proto",
         "usage.proto",
         "user_groups.proto",
     ];

@@ -64,6 +64,10 @@ pub const HORIZON_TAG: i32 = 10_640;
 /// `MisfitsReply`.
 pub const MISFITS_TAG: i32 = 10_310;
 
+/// In a DescribeCluster request, this tag has a `PolicyCall` of `proto/policies.proto`. In the response, its value is the
+/// `PolicyReply`.
+pub const POLICY_TAG: i32 = 10_760;
+
 /// In a DescribeCluster request, this tag has an `ActivityCall` of `proto/group_activity.proto`. In the response, its
 /// value is the `ActivityReply`.
 pub const ACTIVITY_TAG: i32 = 10_340;
@@ -171,6 +175,7 @@ own_calls! {
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,
     EVENTS_TAG in DescribeClusterRequest: EventsCall => EventsReply,
     MISFITS_TAG in DescribeClusterRequest: MisfitsCall => MisfitsReply,
+    POLICY_TAG in DescribeClusterRequest: PolicyCall => PolicyReply,
     DISCONNECT_TAG in DescribeClusterRequest: DisconnectCall => DisconnectReply,
     USER_GROUPS_TAG in DescribeClusterRequest: UserGroupsCall => UserGroupsReply,
     USAGE_TAG in DescribeClusterRequest: UsageCall => UsageReply,

@@ -3,7 +3,7 @@
 //!
 //! * `connection`, `brokers`, `controllers`, `error_advice`: connect, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `rescue`, `acls`, `users`, `node_users`, `quotas`,
-//!   `transactions`, `mirrors`, `balance`, `usage`: requests by subject.
+//!   `policies`, `transactions`, `mirrors`, `balance`, `usage`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
 //! * `schemas`: the client of a schema registry, and records as JSON.
 //! * `internal_records`, `json_text`: the records of internal topics, as JSON with ordered fields.
@@ -47,6 +47,7 @@ pub mod node_users;
 pub mod notices;
 pub mod one_record;
 pub mod partitions;
+pub mod policies;
 pub mod printable;
 pub mod quorum;
 pub mod quotas;

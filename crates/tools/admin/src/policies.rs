@@ -1,0 +1,91 @@
+//! Policies: the rules for all topics whose names have one prefix.
+
+use anyhow::{Context as _, Result};
+use metadata::proto::{AlterPolicyRequest, PolicyCall};
+pub use metadata::proto::{Policy, PolicyBreach, PolicyStatus};
+use types::ErrorCode;
+use wire::OwnCall as _;
+
+use crate::connection::Cluster;
+use crate::error_advice::accepted;
+
+/// The error of every function here on a cluster that has no policies. Test for it with `error.is::<Unsupported>()`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unsupported {
+    /// The broker is Apache Kafka, or an older Klamm.
+    UnknownCall,
+    /// The cluster still runs at the level of an older release.
+    UnfinishedUpgrade,
+}
+
+impl std::fmt::Display for Unsupported {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::UnknownCall => "the broker doesn't know policies: they need Klamm 0.6 or later",
+            Self::UnfinishedUpgrade => "policies need a finished upgrade: run `klamm cluster upgrade finish`",
+        })
+    }
+}
+
+impl std::error::Error for Unsupported {}
+
+/// All policies, sorted by prefix.
+pub async fn list(cluster: &mut Cluster) -> Result<Vec<Policy>> {
+    Ok(statuses(cluster)
+        .await?
+        .into_iter()
+        .filter_map(|it| it.policy)
+        .collect())
+}
+
+/// All policies with what their topics use, sorted by prefix.
+pub async fn statuses(cluster: &mut Cluster) -> Result<Vec<PolicyStatus>> {
+    ask(cluster, "listing the policies", &PolicyCall::default()).await
+}
+
+/// The policy of exactly this prefix with the topics that break it, if there is one.
+pub async fn describe(cluster: &mut Cluster, prefix: &str) -> Result<Option<PolicyStatus>> {
+    let call = PolicyCall {
+        describe: Some(prefix.to_owned()),
+        ..PolicyCall::default()
+    };
+    Ok(ask(cluster, "reading the policy", &call).await?.pop())
+}
+
+/// Creates or replaces the policy of a prefix. Returns it as it is stored, with the existing topics that break it.
+pub async fn set(cluster: &mut Cluster, policy: &Policy, validate_only: bool) -> Result<PolicyStatus> {
+    let call = change(policy.clone(), false, validate_only);
+    let mut statuses = ask(cluster, "setting the policy", &call).await?;
+    statuses.pop().context("the broker's reply has no policy")
+}
+
+/// Deletes the policy of exactly this prefix. Returns whether there was one.
+pub async fn delete(cluster: &mut Cluster, prefix: &str, validate_only: bool) -> Result<bool> {
+    let policy = Policy {
+        prefix: prefix.to_owned(),
+        ..Policy::default()
+    };
+    let deleted = ask(cluster, "deleting the policy", &change(policy, true, validate_only)).await?;
+    Ok(!deleted.is_empty())
+}
+
+fn change(policy: Policy, delete: bool, validate_only: bool) -> PolicyCall {
+    PolicyCall {
+        change: Some(AlterPolicyRequest {
+            policy: Some(policy),
+            delete,
+            validate_only,
+        }),
+        ..PolicyCall::default()
+    }
+}
+
+async fn ask(cluster: &mut Cluster, what: &str, call: &PolicyCall) -> Result<Vec<PolicyStatus>> {
+    let reply = PolicyCall::reply_in(&cluster.call(&call.request()).await?)?.ok_or(Unsupported::UnknownCall)?;
+    let code = i16::try_from(reply.error_code).unwrap_or(-1);
+    if code == ErrorCode::UnsupportedVersion.code() {
+        return Err(Unsupported::UnfinishedUpgrade.into());
+    }
+    accepted(what, code, Some(&reply.error_message))?;
+    Ok(reply.policies)
+}
