@@ -15,6 +15,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "transactions.proto",
         "shares.proto",
         "schemas.proto",
+        "policies.proto",
         "user_groups.proto",
         "controller.proto",
         "metadata_records.proto",

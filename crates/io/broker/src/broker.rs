@@ -224,6 +224,7 @@ impl Broker {
     /// Starts to report disks and sizes to the active controller.
     pub fn start_load_reports(&self) {
         tokio::spawn(crate::load_reports::report_loads(Arc::clone(&self.context)));
+        tokio::spawn(crate::size_reports::report_sizes(Arc::clone(&self.context)));
     }
 
     /// Starts to report repairs, and what clients delete, to the active controller.

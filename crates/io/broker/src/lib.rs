@@ -13,6 +13,7 @@ mod network;
 mod recovery;
 mod scrape;
 mod server;
+mod size_reports;
 mod view;
 
 pub use apis::{ApiState, MisfitCount};

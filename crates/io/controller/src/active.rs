@@ -76,6 +76,7 @@ impl Controller {
                     task.abort();
                     self.sessions.end_all();
                     self.balancer.clear();
+                    self.sizes.clear();
                 }
                 if let Some(term) = term {
                     tracing::info!(term, "this node is the active controller");
@@ -115,6 +116,7 @@ impl Controller {
             self.remove_expired_tokens(),
             self.forget_expired_topics(),
             self.grow_topics(),
+            self.judge_sizes(),
             self.elect_uncleanly(),
             self.balance()
         );

@@ -17,6 +17,7 @@ mod log_ends;
 mod lost_metadata;
 mod mutation_quotas;
 mod paths;
+mod policy_sizes;
 mod preferred_leaders;
 pub mod raft;
 mod reachability;

@@ -23,6 +23,7 @@ use crate::adoption::OldNodes;
 use crate::balancer::BalancerMemory;
 use crate::log_ends::LogEnds;
 use crate::paths::PathReports;
+use crate::policy_sizes::ReportedSizes;
 use crate::raft::MetadataQuorum;
 use crate::reachability::RefusedAddresses;
 use crate::sessions::Sessions;
@@ -48,6 +49,7 @@ pub struct Controller {
     pub(crate) log_ends: LogEnds,
     pub(crate) working_disks: WorkingDisks,
     pub(crate) balancer: BalancerMemory,
+    pub(crate) sizes: ReportedSizes,
     pub(crate) refused_addresses: RefusedAddresses,
     pub(crate) paths: PathReports,
     pub(crate) image_check: ImageCheck,
@@ -80,6 +82,7 @@ impl Controller {
             log_ends: LogEnds::default(),
             working_disks: WorkingDisks::default(),
             balancer,
+            sizes: ReportedSizes::default(),
             refused_addresses: RefusedAddresses::default(),
             paths: PathReports::default(),
             image_check: ImageCheck::default(),
@@ -227,6 +230,10 @@ impl ControllerService for Controller {
         let balance = match kind {
             Request::ReportLoad(report) => {
                 let outcome = Some(Outcome::Response(self.take_load_report(report)));
+                return Ok(ControlReply { outcome });
+            }
+            Request::ReportSizes(report) => {
+                let outcome = Some(Outcome::Response(self.take_size_report(report)));
                 return Ok(ControlReply { outcome });
             }
             Request::Balance(call) => Some(*call),

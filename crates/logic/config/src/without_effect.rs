@@ -23,7 +23,7 @@ const TIERED: &str = "tiered storage is built in, with its own threads and cache
 const TRANSACTIONS: &str = "the coordinator has a timer for each transaction, and requests wait for it without polling";
 const METRICS: &str =
     "Java classes can't be loaded: set klamm.http.listener, and collect the metrics from its /metrics";
-const POLICY: &str = "Java classes can't be loaded: check changes before they are sent to the cluster";
+const POLICY: &str = "Java classes can't be loaded: set rules for topics with `klamm policy`";
 
 /// Keys without effect, in groups, each with advice on what to use instead. A name that ends with a dot is a prefix.
 /// The first group that matches a key supplies its advice.

@@ -40,7 +40,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
     (
         "0.6",
-        "elections that know how current each log is, elections by a majority after a power cut, partitions that wait for a missing disk, idle producers on disk, groups of users, and min.insync.replicas=2 for three replicas unless it is set",
+        "elections that know how current each log is, elections by a majority after a power cut, partitions that wait for a missing disk, idle producers on disk, groups of users, policies, and min.insync.replicas=2 for three replicas unless it is set",
     ),
 ];
 
@@ -67,6 +67,8 @@ impl Level {
     pub const COPIES: Self = Self(6);
     /// From this level on, the metadata has the groups of users, and all nodes apply those of tokens.
     pub const USER_GROUPS: Self = Self(6);
+    /// From this level on, the metadata has policies.
+    pub const POLICIES: Self = Self(6);
     /// From this level on, group coordinators ask leaders for log start offsets.
     pub const LOG_STARTS: Self = Self(6);
     /// `__consumer_offsets` has the partition count at which a group without commits began to read a topic.

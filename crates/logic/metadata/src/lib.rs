@@ -23,6 +23,7 @@ pub mod invariants;
 pub mod levels;
 pub mod lockout;
 mod log_fate;
+pub mod policies;
 pub mod proto;
 pub mod record;
 pub mod rescue_plan;

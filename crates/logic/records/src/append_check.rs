@@ -49,6 +49,8 @@ pub struct AppendRules {
 pub struct CheckedRecords {
     /// The largest timestamp, or -1 if no record has one.
     pub largest_timestamp: TimestampMs,
+    /// False if all records are tombstones.
+    pub has_values: bool,
     /// The size of the records without compression.
     pub plain_bytes: usize,
     /// The codec in which the records must be written again. `None` if the producer's bytes can be stored.
@@ -143,7 +145,7 @@ impl Batch {
     ) -> Result<CheckedRecords, BatchError> {
         let (sent, payload) = (self.header.compression()?, self.payload_bytes());
         let unpacker = Unpacker::new(sent, payload, *allowance, rules.reserved_bytes)?;
-        let (largest_timestamp, plain_bytes, is_unusual) = match unpacker {
+        let (walked, plain_bytes, is_unusual) = match unpacker {
             None => (
                 walk(&mut Cursor::new(payload), &self.header, rules, visitor)?,
                 payload.len(),
@@ -158,7 +160,8 @@ impl Batch {
         };
         let stored = rules.compression.unwrap_or(sent);
         Ok(CheckedRecords {
-            largest_timestamp,
+            largest_timestamp: walked.largest_timestamp,
+            has_values: walked.has_values,
             plain_bytes,
             recompression: (stored != sent || is_unusual).then_some(stored),
         })

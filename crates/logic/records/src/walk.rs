@@ -85,13 +85,19 @@ pub fn any_record(payload: &[u8], mut test: impl FnMut(&RecordView<'_>) -> bool)
     Some(false)
 }
 
-/// Returns the largest timestamp, or [`NO_TIMESTAMP`] if no record has one.
+/// What a walk has learned about valid records.
+pub(crate) struct Walked {
+    /// [`NO_TIMESTAMP`] if no record has one.
+    pub(crate) largest_timestamp: TimestampMs,
+    pub(crate) has_values: bool,
+}
+
 pub(crate) fn walk<P: Pieces>(
     cursor: &mut Cursor<P>,
     header: &BatchHeader,
     rules: &AppendRules,
     mut visitor: Option<Visitor<'_>>,
-) -> Result<TimestampMs, BatchError> {
+) -> Result<Walked, BatchError> {
     // Later readers hold each record in memory, also if this walk doesn't.
     let (max_record_bytes, reserved_record_bytes) = match header.compression()? {
         Compression::None => (usize::MAX, usize::MAX),
@@ -102,7 +108,7 @@ pub(crate) fn walk<P: Pieces>(
         cursor.failure.take().unwrap_or(error)
     };
     let count = usize::try_from(header.record_count).unwrap_or(0);
-    let mut largest = NO_TIMESTAMP;
+    let (mut largest, mut has_values) = (NO_TIMESTAMP, false);
     let (mut named, mut has_invalid_timestamp) = (Vec::new(), false);
     let mut joined = Vec::new();
     for index in 0..count {
@@ -126,6 +132,7 @@ pub(crate) fn walk<P: Pieces>(
             Err(reason) => return Err(invalid(cursor, index, reason)),
         };
         largest = largest.max(fields.timestamp);
+        has_values |= fields.value.is_some();
         if let Some(fault) = fault(&fields, header, rules) {
             has_invalid_timestamp |= fault != RecordFault::MissingKey;
             if named.len() < RECORDS_NAMED_MAX {
@@ -142,7 +149,10 @@ pub(crate) fn walk<P: Pieces>(
         ));
     }
     if named.is_empty() {
-        return Ok(largest);
+        return Ok(Walked {
+            largest_timestamp: largest,
+            has_values,
+        });
     }
     Err(BatchError::RefusedRecords {
         named,

@@ -70,6 +70,8 @@ mod wrong_clocks;
 #[cfg(test)]
 mod failover_tests;
 #[cfg(test)]
+mod policy_tests;
+#[cfg(test)]
 mod tests;
 #[cfg(test)]
 mod upgrade_tests;

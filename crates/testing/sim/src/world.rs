@@ -104,6 +104,7 @@ impl World {
             epochs: Arc::default(),
             stop: Arc::new(AtomicBool::new(false)),
             quiet: Arc::default(),
+            has_policy: Arc::default(),
             writing: Arc::new(AtomicUsize::new(0)),
         };
         let hosts = (1..=scenario.nodes).map(|node| (node, Host::new(&scenario))).collect();

@@ -68,7 +68,7 @@ impl Controller {
     }
 }
 
-fn refusal(error: ApiError) -> ControlResponse {
+pub(crate) fn refusal(error: ApiError) -> ControlResponse {
     ControlResponse {
         error_code: error.code.code().into(),
         error_message: error.message,

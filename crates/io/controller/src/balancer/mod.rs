@@ -4,5 +4,6 @@ mod calls;
 mod memory;
 mod task;
 
+pub(crate) use calls::refusal;
 pub(crate) use memory::BalancerMemory;
 pub use memory::BalancerTotals;

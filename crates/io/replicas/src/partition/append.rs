@@ -128,6 +128,22 @@ impl Partition {
         self.append_as(BatchKind::Unwanted, batch, acks, None)
     }
 
+    /// Waits until all batches that the log has now are committed. Returns false if the leadership of `epoch` ends first.
+    pub async fn all_committed(&self, epoch: LeaderEpoch) -> bool {
+        let wait = {
+            let mut state = self.lock();
+            if !matches!(&state.role, Role::Leader(leader) if leader.leader_epoch() == epoch) {
+                return false;
+            }
+            let log_end = state.log.log_end_offset();
+            state.wait_if(Acks::All, log_end)
+        };
+        match wait {
+            None => true,
+            Some(wait) => matches!(wait.await, Ok(Ok(()))),
+        }
+    }
+
     /// Notes that the caller refuses a batch with a retriable error, so that later batches don't overtake it (ADM-4).
     pub fn expect_retry(&self) {
         self.lock().refused_at = Some(self.shared.steady.now());

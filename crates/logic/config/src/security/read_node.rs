@@ -180,7 +180,7 @@ fn refuse_false_protection(view: &mut View<'_, '_>) {
         if let Some(given) = view.given(key) {
             view.invalid(
                 &given,
-                "Klamm can't load a Java class, so this policy wouldn't be enforced: use ACLs",
+                "Klamm can't load a Java class, so this policy wouldn't be enforced: use `klamm policy`",
             );
         }
     }

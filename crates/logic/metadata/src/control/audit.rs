@@ -12,7 +12,7 @@ use crate::image::MetadataImage;
 use crate::proto::control_request::Request;
 use crate::proto::metadata_record::Record;
 use crate::proto::{
-    AccessControlEntry, BalanceAction, ClientQuota, Config, ConfigResourceType, ControlRequest, MetadataRecord,
+    AccessControlEntry, BalanceAction, ClientQuota, Config, ConfigResourceType, ControlRequest, MetadataRecord, Policy,
     UserGroups,
 };
 use crate::record::uuid_from;
@@ -118,6 +118,8 @@ pub(super) fn describe(record: &Record, before: &MetadataImage) -> Option<(&'sta
         Record::UserDisconnection(user) => ("disconnected a user", format!("User:{}", user.name)),
         Record::Mirror(mirror) => ("changed a mirror", mirror.name.clone()),
         Record::RemoveMirror(mirror) => ("deleted a mirror", mirror.name.clone()),
+        Record::Policy(set) => ("set a policy", policy(set)),
+        Record::RemovePolicy(gone) => ("deleted a policy", format!("{}*", gone.prefix)),
         Record::ClientQuota(set) if set.value.is_some() => ("set a quota", quota(set)),
         Record::ClientQuota(gone) => ("deleted a quota", quota(gone)),
         Record::Config(set) if set.value.is_some() => ("set a configuration", configuration(set)),
@@ -142,6 +144,14 @@ fn group_changes(set: &UserGroups, before: &MetadataImage) -> String {
 fn user(name: &str, mechanism: i32) -> String {
     let mechanism = ScramMechanism::from_code(mechanism).map_or("SCRAM", ScramMechanism::name);
     format!("{mechanism} of User:{name:.NAME_BYTES_MAX$}")
+}
+
+fn policy(policy: &Policy) -> String {
+    let rules = policy
+        .rules()
+        .into_iter()
+        .map(|(name, value)| format!(" --{name} {value}"));
+    format!("{}*{}", policy.prefix, String::from_iter(rules))
 }
 
 fn quota(quota: &ClientQuota) -> String {

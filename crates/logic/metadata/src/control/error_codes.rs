@@ -25,6 +25,7 @@ impl AlterConfigsError {
             Self::UnknownTopic(_) => ErrorCode::UnknownTopicOrPartition,
             Self::InvalidTopic(_) => ErrorCode::InvalidTopicException,
             Self::InvalidConfig(_) => ErrorCode::InvalidConfig,
+            Self::Policy(_) => ErrorCode::PolicyViolation,
         }
     }
 }
@@ -49,12 +50,12 @@ impl AlterPartitionError {
 impl ReassignmentError {
     /// Kafka's error code for this error.
     #[must_use]
-    pub fn code(self) -> ErrorCode {
+    pub fn code(&self) -> ErrorCode {
         match self {
             Self::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
             Self::NotInProgress => ErrorCode::NoReassignmentInProgress,
             Self::Assignment(_) | Self::NoneInSync | Self::EligibleLast(_) => ErrorCode::InvalidReplicaAssignment,
-            Self::Budget(_) => ErrorCode::PolicyViolation,
+            Self::Budget(_) | Self::Policy(_) => ErrorCode::PolicyViolation,
             Self::OtherReplicationFactor { .. } => ErrorCode::InvalidReplicationFactor,
             Self::Duplicate => ErrorCode::InvalidRequest,
         }
@@ -75,7 +76,7 @@ impl CreatePartitionsError {
             Self::NoIncrease { .. } => ErrorCode::InvalidPartitions,
             Self::Placement(_) => ErrorCode::InvalidReplicationFactor,
             Self::QuotaUsedUp(_) => ErrorCode::ThrottlingQuotaExceeded,
-            Self::Budget(_) | Self::Mirrored => ErrorCode::PolicyViolation,
+            Self::Budget(_) | Self::Policy(_) | Self::Mirrored => ErrorCode::PolicyViolation,
         }
     }
 }
@@ -92,7 +93,7 @@ impl CreateTopicError {
             Self::InvalidReplicationFactor | Self::Placement(_) => ErrorCode::InvalidReplicationFactor,
             Self::Assignment(_) | Self::NotConsecutive => ErrorCode::InvalidReplicaAssignment,
             Self::WaitForBrokers { .. } | Self::WaitForActiveBroker => ErrorCode::LeaderNotAvailable,
-            Self::Budget(_) => ErrorCode::PolicyViolation,
+            Self::Budget(_) | Self::Policy(_) => ErrorCode::PolicyViolation,
             Self::QuotaUsedUp(_) => ErrorCode::ThrottlingQuotaExceeded,
             Self::InvalidConfig(_) => ErrorCode::InvalidConfig,
         }

@@ -9,6 +9,7 @@ use super::mirrors::{change_mirror, renew_mirror_epochs};
 use super::partitions::elect_leaders::elect_uncleanly;
 use super::partitions::store_deletions::store_deletions;
 use super::partitions::tier_mark::new_generation;
+use super::policies::{alter_policy, report_sizes, set_policy_fullness};
 use super::restore::restore;
 use super::schema_ids::store_schema_id;
 use super::security::{
@@ -76,6 +77,7 @@ requests! {
     AlterPartitionReassignments from Client: alter_partition_reassignments(image, request, context),
     UnregisterBroker from Client: unregister_broker(image, request, context)?,
     AlterClientQuotas from Client: alter_client_quotas(image, request),
+    AlterPolicy from Client: alter_policy(image, request)?,
     UpdateFeatures from Client: update_features(image, request, context.defaults)?,
     AlterUserGroups from Client: alter_user_groups(image, request)?,
     CreateAcls from Client: create_acls(image, request)?,
@@ -94,6 +96,7 @@ requests! {
     PreviewDeletion from Broker: preview_deletion(image, request, context),
     StoreOutcome from Broker: store_outcome(image, request)?,
     ReportLoad from Broker: report_load(image, request)?,
+    ReportSizes from Broker: report_sizes(image, request)?,
     ReportEvents from Broker: report_events(image, request),
     AlterPartition from Broker: alter_partition(image, request, context)?,
     StoreDeletions from Broker: store_deletions(image, request, context)?,
@@ -119,6 +122,7 @@ requests! {
     ExpireKeptTopics from Controller: expire_kept_topics(image, request),
     ElectUncleanly from Controller: elect_uncleanly(image, request, context),
     NewGeneration from Controller: new_generation(image, request, context),
+    SetPolicyFullness from Controller: set_policy_fullness(image, request),
     GrowTopics from Controller: grow_topics(image, request, context),
     RemoveExpiredTokens from Controller: remove_expired_tokens(image, request, context.now),
 }

@@ -43,6 +43,7 @@ pub struct MetadataImage {
     pub(super) features: OrdMap<String, u16>,
     pub(super) quotas: OrdMap<QuotaEntity, Arc<QuotaMap>>,
     pub(super) security: SecurityImage,
+    pub(super) policies: super::policies::Policies,
     pub(super) history: History,
     pub(super) kept: super::kept::KeptTopics,
     pub(super) events: EventList,

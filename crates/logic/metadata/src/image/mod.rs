@@ -23,6 +23,7 @@ mod mirrors;
 mod outcomes;
 mod partition;
 mod partition_set;
+mod policies;
 mod quotas;
 mod replay;
 mod security;

@@ -70,6 +70,18 @@ impl MetadataImage {
             }
             Record::FeatureLevel(record) => self.apply_feature_level(record),
             Record::ClientQuota(record) => self.apply_client_quota(record),
+            Record::Policy(record) => {
+                self.policies.set(record);
+                Ok(())
+            }
+            Record::RemovePolicy(record) => {
+                self.policies.remove(&record.prefix);
+                Ok(())
+            }
+            Record::PolicyFullness(record) => {
+                self.policies.set_fullness(record);
+                Ok(())
+            }
             Record::ClusterLevel(record) => self.apply_cluster_level(Level(record.level)),
             Record::UserGroups(record) => self.security.set_groups(record),
             Record::AccessControlEntry(record) => self.security.add_acl(record),

@@ -69,6 +69,7 @@ impl MetadataImage {
         });
         configs
             .chain(quotas)
+            .chain(self.policies.to_records())
             .chain(producer_ids)
             .chain((self.schema_ids != proto::SchemaIds::default()).then(|| self.schema_ids.into()))
             .chain(self.security.to_records())

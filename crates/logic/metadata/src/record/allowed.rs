@@ -21,6 +21,7 @@ impl MetadataRecord {
 fn since(record: &Record) -> Level {
     match record {
         Record::UserGroups(_) => Level::USER_GROUPS,
+        Record::Policy(_) | Record::RemovePolicy(_) | Record::PolicyFullness(_) => Level::POLICIES,
         Record::Partition(partition) if has_election_fields(partition) => Level::ELECTIONS,
         Record::KeptTopic(topic) if topic.partitions.iter().any(has_election_fields) => Level::ELECTIONS,
         Record::PartitionChange(change) if change.former_members.is_some() || change.deleted.is_some() => {

@@ -288,6 +288,7 @@ impl Producer {
             | ErrorCode::NotEnoughReplicas
             | ErrorCode::UnknownTopicOrPartition
             | ErrorCode::UnknownTopicId => Outcome::Refused,
+            ErrorCode::PolicyViolation if self.client.clients.accepts_policy_refusal() => Outcome::Refused,
             // A write that failed midway may have left the batch in the log.
             ErrorCode::RequestTimedOut | ErrorCode::NotEnoughReplicasAfterAppend | ErrorCode::KafkaStorageError => {
                 Outcome::Open

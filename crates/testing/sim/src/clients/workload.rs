@@ -52,6 +52,8 @@ pub(crate) struct Clients {
     pub(crate) stop: Arc<AtomicBool>,
     /// Set while the producers must begin no batch. They still retry the earlier ones.
     pub(crate) quiet: Arc<AtomicBool>,
+    /// Set if a policy may refuse producers.
+    pub(crate) has_policy: Arc<AtomicBool>,
     /// The number of producers that are still running.
     pub(crate) writing: Arc<AtomicUsize>,
 }
@@ -63,6 +65,15 @@ impl Clients {
 
     pub(crate) fn is_quiet(&self) -> bool {
         self.quiet.load(Ordering::Relaxed)
+    }
+
+    /// Whether the run expects POLICY_VIOLATION. If so, it counts one.
+    pub(crate) fn accepts_policy_refusal(&self) -> bool {
+        let has_policy = self.has_policy.load(Ordering::Relaxed);
+        if has_policy {
+            self.count_fault("refusal by a policy");
+        }
+        has_policy
     }
 
     /// The simulated milliseconds since the run began. Only a client's task may call this.

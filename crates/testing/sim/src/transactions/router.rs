@@ -120,6 +120,9 @@ impl Router {
                     | ErrorCode::TransactionAbortable
                     | ErrorCode::OutOfOrderSequenceNumber
                     | ErrorCode::UnstableOffsetCommit => return Some((exchange, Err(code))),
+                    ErrorCode::PolicyViolation if self.client.clients.accepts_policy_refusal() => {
+                        return Some((exchange, Err(code)));
+                    }
                     _ if self.expected.contains(&code) => return Some((exchange, Err(code))),
                     ErrorCode::ConcurrentTransactions
                     | ErrorCode::CoordinatorLoadInProgress

@@ -251,16 +251,12 @@ impl RescueOptions {
                 "the offsets of {topic} would be deleted: first rescue or discard that topic, or give --accept-lost-offsets"
             );
         }
-        let mut request = RescueTopicRequest {
+        let request = RescueTopicRequest {
             name: name.to_owned(),
             configs,
             replace,
             ..RescueTopicRequest::default()
         };
-        let broker = any_of(brokers)?;
-        request.topic_id = call(brokers, broker, Call::RescueTopic(request.clone()), 0)
-            .await?
-            .topic_id;
         let mut rescue = Rescue {
             source: source.to_owned(),
             chosen_id: self.id.clone(),
@@ -269,6 +265,13 @@ impl RescueOptions {
             candidates,
             shown: RecoveryPlan::default(),
         };
+        // Without an id, the request only checks. It has the partitions, so that a policy refuses before any log is claimed.
+        let check = RescueTopicRequest {
+            partitions: rescue.steps().partitions,
+            ..rescue.request.clone()
+        };
+        let broker = any_of(brokers)?;
+        rescue.request.topic_id = call(brokers, broker, Call::RescueTopic(check), 0).await?.topic_id;
         rescue.shown = self.describe(brokers, &rescue, found).await?;
         Ok(Some(rescue))
     }

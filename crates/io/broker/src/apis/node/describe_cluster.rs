@@ -12,7 +12,7 @@ use types::ErrorCode;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use wire::{
-    ACTIVITY_TAG, BALANCE_TAG, DISCONNECT_TAG, DRY_RUN_TAG, EVENTS_TAG, KEPT_TAG, MIRROR_TAG, MISFITS_TAG,
+    ACTIVITY_TAG, BALANCE_TAG, DISCONNECT_TAG, DRY_RUN_TAG, EVENTS_TAG, KEPT_TAG, MIRROR_TAG, MISFITS_TAG, POLICY_TAG,
     SCHEMA_REGISTRY_TAG, UNREACHABLE_BROKER_TAG, USAGE_TAG, USER_GROUPS_TAG,
 };
 
@@ -20,7 +20,7 @@ use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::own_calls::{
     activity_call, balance_call, disconnect_call, dry_run_call, events_call, kept_call, mirror_call, misfits_call,
-    usage_call, user_groups_call,
+    policy_call, usage_call, user_groups_call,
 };
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -63,6 +63,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     if let Some(call) = body.unknown_tagged_fields.get(&MISFITS_TAG) {
         return respond(&header, &misfits_call::handle(&broker, &access, call.clone()));
+    }
+    if let Some(call) = body.unknown_tagged_fields.get(&POLICY_TAG) {
+        let response = Box::pin(policy_call::handle(&broker, &request.client, &access, call.clone())).await;
+        return respond(&header, &response);
     }
     if let Some(call) = body.unknown_tagged_fields.get(&KEPT_TAG) {
         let response = kept_call::handle(&broker, &request.client, &access, call.clone()).await;

@@ -9,6 +9,7 @@ pub(super) mod kept_call;
 pub(super) mod make_point;
 pub(super) mod mirror_call;
 pub(super) mod misfits_call;
+pub(super) mod policy_call;
 pub(super) mod saved_offsets;
 pub(super) mod set_aside_logs;
 pub(super) mod skip_damage;

@@ -28,6 +28,7 @@ pub(super) mod produce_dry_run;
 mod produce_failure;
 mod produce_in_transaction;
 mod produce_outcome;
+mod produce_policy;
 pub(super) mod producer_ids;
 #[cfg(test)]
 mod read_committed_tests;

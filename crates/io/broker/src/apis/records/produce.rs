@@ -33,6 +33,7 @@ use super::produce_delay::{RequestLogs, wait_for_disks};
 use super::produce_failure::{Failure, check_writable};
 use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, producer_of, protocol_of};
 use super::produce_outcome::{ProducedPartition, Taken, Target, counted};
+use super::produce_policy;
 use super::schemas::SchemaGate;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, topic_id};
@@ -386,10 +387,19 @@ impl BatchAppender<'_> {
     }
 
     fn append_checked(&mut self, target: Target, checked: Result<Checked, BatchError>) -> Result<Taken, Failure> {
-        let batch = match checked {
-            Ok(checked) => self.without_its_frame(checked.batch),
+        let checked = match checked {
+            Ok(checked) => checked,
             Err(error) => return counted(&target.partition, Err(Failure::of_batch(error, &target.partition))),
         };
+        let refusal = produce_policy::refusal(&self.broker.shared.image.load(), target.name.topic.as_str(), &checked);
+        if let Some(refusal) = refusal {
+            let acks = self.acks.unwrap_or(Acks::All);
+            return counted(
+                &target.partition,
+                produce_policy::refuse(&target, checked, acks, refusal),
+            );
+        }
+        let batch = self.without_its_frame(checked.batch);
         let taken = match self.guard(&target.partition, &batch) {
             Ok(Some(guard)) => return Ok(Taken::Waiting(Box::new(FirstBatch { target, batch, guard }))),
             Ok(None) => self.write(&target, batch, None),

@@ -96,6 +96,8 @@ pub(super) struct SchemaCheck {
 #[derive(Debug)]
 pub(super) struct Checked {
     pub(super) batch: Batch,
+    /// Whether it has only tombstones, for a compacted topic.
+    pub(super) only_deletes: bool,
     /// Set if the topic checks schemas.
     pub(super) schemas: Option<Box<SchemaCheck>>,
 }
@@ -182,6 +184,7 @@ impl BatchCheck {
         if bugs::is_planted(bugs::Bug::RecordsNotChecked) {
             return Ok(Some(CheckedRecords {
                 largest_timestamp: self.batch.header.max_timestamp,
+                has_values: true,
                 plain_bytes: 0,
                 recompression: None,
             }));
@@ -232,6 +235,7 @@ impl BatchCheck {
         }
         Ok(Checked {
             batch,
+            only_deletes: self.rules.compacted && !records.has_values,
             schemas: self.schemas,
         })
     }

@@ -13,6 +13,7 @@ use types::{ErrorCode, PartitionIndex};
 use super::check_threads::CheckQueue;
 use super::produce_checks::{BatchCheck, Budget, REQUEST_DECOMPRESSED_BYTES_MAX};
 use super::produce_failure::{Failure, check_writable};
+use super::produce_policy;
 use super::schemas::SchemaGate;
 use crate::apis::controller_call::ApiError;
 use crate::clients::ClientConnection;
@@ -64,6 +65,7 @@ async fn judge(
         waited: Duration::ZERO,
     };
     gate.dry_run(name, &checked).await?;
+    produce_policy::refusal(&broker.shared.image.load(), name, &checked).map_or(Ok(()), Err)?;
     let admitted = pool
         .run(move || partition.find_duplicate(checked.batch, Acks::All))
         .await;

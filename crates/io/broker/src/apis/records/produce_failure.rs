@@ -17,7 +17,8 @@ pub(super) struct Failure {
     /// The log start offset for the response. It is -1 unless the batch was refused for invalid records, or for
     /// its producer id.
     pub(super) log_start_offset: i64,
-    /// The leader epoch in which the batch was refused for its sequence. A later leader may have the missing batches.
+    /// The leader epoch in which the batch was refused for its sequence, or by a policy. A later leader may have the
+    /// missing batches.
     pub(super) gap_in: Option<LeaderEpoch>,
 }
 

@@ -123,10 +123,13 @@ impl ProducedPartition {
     /// Holds a refusal for a gap in the sequence until this leader has passed the read barrier. After a deposed leader's
     /// refusal, the producer would take a new epoch, and send records again that the successor already has.
     async fn confirm_gap(&mut self, replicas: &ReplicaManager, epoch: LeaderEpoch, deadline: Instant) {
+        let is_policy = matches!(&self.outcome, Err(failure) if failure.error == ErrorCode::PolicyViolation);
         let is_confirmed = match self.id.and_then(|id| replicas.partition(id)) {
             Some(partition) => tokio::select! {
                 biased;
-                passes = timeout_at(deadline, partition.read_barrier(epoch)) => passes == Ok(true),
+                passes = timeout_at(deadline, async {
+                    partition.read_barrier(epoch).await && (!is_policy || partition.all_committed(epoch).await)
+                }) => passes == Ok(true),
                 () = replicas.shared().lease.over() => false,
             },
             None => false,

@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const ALL: i16 = -1;
 
 /// A leader with a lease of this length, whose follower never replicates.
-async fn leader(lease: Duration) -> (LoneBroker, Arc<Partition>) {
+pub(super) async fn leader(lease: Duration) -> (LoneBroker, Arc<Partition>) {
     let disk = Arc::new(MemoryFileSystem::new());
     let lone = LoneBroker::on_disk(&["a"], &["/data"], disk, BlockingPool::Inline).await;
     let context = lone.context();
@@ -32,7 +32,7 @@ async fn leader(lease: Duration) -> (LoneBroker, Arc<Partition>) {
     (lone, partition)
 }
 
-fn commit_isr(partition: &Partition, partition_epoch: i32, isr: &[i32]) {
+pub(super) fn commit_isr(partition: &Partition, partition_epoch: i32, isr: &[i32]) {
     let isr = isr.iter().copied().map(BrokerId).collect();
     partition.apply_registration(&PartitionRegistration {
         leader: Some(BrokerId(1)),

@@ -102,7 +102,8 @@ fn reason(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, message: 
 
 /// Logs why a topic can't be created. The warning is rate-limited, because clients retry several times a second.
 fn warn_once(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, reason: &str) {
-    let is_retried = error == ErrorCode::LeaderNotAvailable || is_internal(topic.as_str());
+    let is_retried =
+        matches!(error, ErrorCode::LeaderNotAvailable | ErrorCode::PolicyViolation) || is_internal(topic.as_str());
     if is_retried && broker.apis.creation_warnings.is_due(reason, Instant::now()) {
         tracing::warn!(%topic, reason, "failed to auto-create a topic that clients are waiting for");
     }

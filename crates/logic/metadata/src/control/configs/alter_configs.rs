@@ -11,6 +11,7 @@ use crate::control::partitions::min_isr_change;
 use crate::control::topics::coordinator_topics::keep_state;
 use crate::control::{ConfigRules, ControlContext, Decision};
 use crate::image::{ConfigMap, ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, config_record};
+use crate::policies::{PolicyCheck, PolicyViolation, Shape};
 use crate::proto::{
     AlterConfigsItem, AlterConfigsRequest, AlterConfigsResponse, AlterConfigsResult, ConfigAlteration, ConfigOperation,
     MetadataRecord,
@@ -41,6 +42,9 @@ pub enum AlterConfigsError {
     /// An invalid key or value.
     #[error("{0}")]
     InvalidConfig(String),
+    /// A policy forbids the change.
+    #[error(transparent)]
+    Policy(#[from] PolicyViolation),
 }
 
 /// Handles AlterConfigs and IncrementalAlterConfigs. With `validate_only`, the response is the same but no records are
@@ -55,10 +59,11 @@ pub fn alter_configs(
     // Two resources of a request can affect the ELR of the same partition. So each resource is checked against the
     // metadata with the records of the earlier resources applied.
     let mut so_far = image.clone();
+    let mut policies = PolicyCheck::new(image, context.defaults);
     let mut seen = BTreeSet::new();
     for item in &request.resources {
         let decided = if seen.insert((item.resource_type, item.resource_name.clone())) {
-            check_node(image, item, &request.controller_ids).and_then(|()| alter(&so_far, item, context))
+            check_node(image, item, &request.controller_ids).and_then(|()| alter(&so_far, item, &mut policies, context))
         } else {
             Err(AlterConfigsError::Invalid("the resource is named twice".to_owned()))
         };
@@ -98,6 +103,7 @@ fn check_node(image: &MetadataImage, item: &AlterConfigsItem, controllers: &[i32
 fn alter(
     image: &MetadataImage,
     item: &AlterConfigsItem,
+    policies: &mut PolicyCheck<'_>,
     context: &ControlContext<'_>,
 ) -> Result<Vec<MetadataRecord>, AlterConfigsError> {
     let (resource, after) = altered(image, item, context.config_rules)?;
@@ -107,6 +113,23 @@ fn alter(
     records.extend(removed.map(|key| config_record(&resource, key, None)));
     let set = after.iter().filter(|(key, value)| before.get(*key) != Some(*value));
     records.extend(set.map(|(key, value)| config_record(&resource, key, Some(value))));
+    match &resource {
+        ConfigResource::Topic(name) => {
+            if let Some(topic) = image.topic(name.as_str()) {
+                let shape = Shape {
+                    configs: &after,
+                    ..Shape::of(image, topic)
+                };
+                policies.admit(name.as_str(), shape)?;
+            }
+        }
+        ConfigResource::Broker(_) | ConfigResource::DefaultBroker => {
+            let mut changed = image.clone();
+            let _fits = changed.replay_all(&records);
+            policies.admit_defaults(&changed)?;
+        }
+        ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {}
+    }
     if let ConfigResource::Broker(id) = resource {
         records.extend(service::elections(image, id, &records, context.defaults));
     }

@@ -48,6 +48,10 @@ pub(super) fn change_event(record: &Record, before: &MetadataImage) -> Option<Cl
         let text = format!("set the feature {} to level {}", feature.name, feature.level);
         return Some(ClusterEvent::new(EventKind::Cluster, text));
     }
+    if let Record::PolicyFullness(verdict) = record {
+        let event = ClusterEvent::new(EventKind::Topic, verdict.text());
+        return Some(if verdict.is_full { event.warning() } else { event });
+    }
     let (action, subject) = describe(record, before)?;
     let as_logged = |kind: EventKind| ClusterEvent::new(kind, format!("{action}: {subject}"));
     let deletion = |text: String| ClusterEvent::new(EventKind::Deletion, text).of_topic(&subject);
@@ -65,7 +69,7 @@ pub(super) fn change_event(record: &Record, before: &MetadataImage) -> Option<Cl
         Record::DelegationToken(_) | Record::RemoveDelegationToken(_) => {
             Some(ClusterEvent::new(EventKind::Access, action))
         }
-        Record::ClientQuota(_) => Some(as_logged(EventKind::Config)),
+        Record::ClientQuota(_) | Record::Policy(_) | Record::RemovePolicy(_) => Some(as_logged(EventKind::Config)),
         Record::Config(config) => config_event(config, &subject, before),
         _ => Some(as_logged(EventKind::Cluster)),
     }

@@ -16,6 +16,7 @@ use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{AlterConfigsError, ControlContext, CreateTopicError, Decision};
 use crate::image::{ConfigResource, MetadataImage, TopicImage, config_record};
+use crate::policies::{PolicyCheck, PolicyViolation};
 use crate::proto::metadata_record::Record;
 use crate::proto::{
     ChangeMirrorResponse, CopiedTopic, CopyTopics, MetadataRecord, Mirror, MirrorTopic, RefusedTopic, Topic,
@@ -42,6 +43,8 @@ enum CopyError {
     #[error(transparent)]
     Budget(#[from] BudgetError),
     #[error(transparent)]
+    Policy(#[from] PolicyViolation),
+    #[error(transparent)]
     Placement(#[from] PlacementError),
     #[error(transparent)]
     Assignment(#[from] AssignmentError),
@@ -58,6 +61,7 @@ pub(super) fn copy_topics(
     request: &CopyTopics,
     context: &mut ControlContext<'_>,
 ) -> Decision<ChangeMirrorResponse> {
+    let mut policies = PolicyCheck::new(image, context.defaults);
     let (mut image, mut decision) = (image.clone(), Decision::unchanged(ChangeMirrorResponse::default()));
     for copied in &request.topics {
         let decided = match image.topic(&copied.name) {
@@ -66,7 +70,12 @@ pub(super) fn copy_topics(
             Some(topic) => update(&image, mirror, (topic, copied), request.adopts, context),
         };
         let mut after = image.clone();
-        match decided.and_then(|records| Ok(after.replay_all(&records).map(|()| records)?)) {
+        let decided = decided.and_then(|records| {
+            after.replay_all(&records)?;
+            policies.admit_in(&after, &copied.name)?;
+            Ok(records)
+        });
+        match decided {
             Ok(records) => {
                 image = after;
                 decision.records.extend(records);

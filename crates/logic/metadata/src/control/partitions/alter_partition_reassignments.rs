@@ -15,13 +15,14 @@ use crate::control::topics::assignment::{AssignmentError, check_accepted, check_
 use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{ControlContext, Decision};
 use crate::image::{MetadataImage, PartitionRegistration, broker_ids};
+use crate::policies::{PolicyCheck, PolicyViolation};
 use crate::proto::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, MetadataRecord, ReassignmentItem,
     ReassignmentResult,
 };
 
 /// Why a partition isn't reassigned.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ReassignmentError {
     /// No such topic or partition.
     #[error("no such partition")]
@@ -35,6 +36,9 @@ pub enum ReassignmentError {
     /// A broker would have too many replicas.
     #[error(transparent)]
     Budget(#[from] BudgetError),
+    /// A policy forbids the change.
+    #[error(transparent)]
+    Policy(#[from] PolicyViolation),
     /// None of the replicas that would remain is in sync.
     #[error("the change would leave the partition without a replica that is in sync or eligible to become leader")]
     NoneInSync,
@@ -67,9 +71,17 @@ pub fn alter_partition_reassignments(
     let mut partitions = Vec::with_capacity(request.partitions.len());
     let mut seen = BTreeSet::new();
     let mut budget = Budget::default();
+    let policies = PolicyCheck::new(image, context.defaults);
     for item in &request.partitions {
         let decided = if seen.insert((item.name.as_str(), item.partition)) {
-            reassign(image, item, request.keep_replication_factor, &mut budget, context)
+            reassign(
+                image,
+                item,
+                request.keep_replication_factor,
+                &mut budget,
+                &policies,
+                context,
+            )
         } else {
             Err(ReassignmentError::Duplicate)
         };
@@ -93,6 +105,7 @@ fn reassign(
     item: &ReassignmentItem,
     keep_replication_factor: bool,
     budget: &mut Budget,
+    policies: &PolicyCheck<'_>,
     context: &ControlContext<'_>,
 ) -> Result<Vec<MetadataRecord>, ReassignmentError> {
     let topic = image.topic(&item.name).ok_or(ReassignmentError::UnknownPartition)?;
@@ -119,6 +132,8 @@ fn reassign(
             if keep_replication_factor && target.len() != from {
                 return Err(ReassignmentError::OtherReplicationFactor { from, to: target.len() });
             }
+            // Replicas that an earlier reassignment is only adding needn't be kept.
+            policies.admit_move(&topic.name, from.min(partition.replication_factor()), target.len())?;
             // An earlier reassignment may still be adding replicas. As in Kafka, such a replica stays until the new
             // reassignment completes if it is in the ISR. Writes may be waiting for its acknowledgement. A replica in
             // the ELR stays too, because it can be elected (KIP-966).

@@ -19,7 +19,7 @@ const UNSET: usize = 0;
 const TRANSACTIONS: &str = "__transaction_state";
 
 /// Starts a broker with this properties file.
-fn start_with(cluster: &mut Cluster, id: i32, file: &str) {
+pub(super) fn start_with(cluster: &mut Cluster, id: i32, file: &str) {
     let mut request = cluster.registration(id);
     request.previous_broker_epoch = cluster.image.broker(BrokerId(id)).map(|it| it.epoch.0);
     request.rack = Properties::parse(file).get("broker.rack").map(str::to_owned);

@@ -107,6 +107,7 @@ fn requests_about_the_cluster_need_a_permission_on_the_controller() {
     let offset = cluster.image.offset();
     for request in [
         allow(Operation::All, "kafka-cluster"),
+        Request::AlterPolicy(Default::default()),
         delete_all_acls(),
         Request::AlterScramCredentials(Default::default()),
         Request::AlterClientQuotas(Default::default()),
@@ -120,7 +121,7 @@ fn requests_about_the_cluster_need_a_permission_on_the_controller() {
         assert_eq!(codes(&mut cluster, "ann\n", request), [31]);
     }
     assert_eq!(codes(&mut cluster, "ann", token("root")), [65]);
-    assert_eq!((cluster.image.offset(), cluster.denials.len()), (offset, 11));
+    assert_eq!((cluster.image.offset(), cluster.denials.len()), (offset, 12));
     assert_eq!(
         cluster.denials[0].to_string(),
         "Principal = User:ann\\n is Denied operation = ALTER from host = 10.0.0.1 on resource = \

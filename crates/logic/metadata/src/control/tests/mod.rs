@@ -23,6 +23,7 @@ mod keep;
 mod levels;
 mod mirrors;
 mod placement;
+mod policies;
 mod quotas;
 mod random_decisions;
 mod reachability;

@@ -110,6 +110,29 @@ fn finish(mut cluster: Cluster, request: &RestoreRequest, brokers: &[i32]) -> Cl
 }
 
 #[test]
+fn a_restore_keeps_policies_and_groups_of_users_and_refuses_no_topic() {
+    let (mut lost, _) = lost();
+    let policy = proto::Policy {
+        min_replicas: Some(3),
+        max_bytes: Some(1),
+        ..Default::default()
+    };
+    let full = proto::PolicyFullness {
+        is_full: true,
+        ..Default::default()
+    };
+    let groups = proto::UserGroups {
+        user: "alice".to_owned(),
+        groups: vec!["payments".to_owned()],
+    };
+    lost.replay_all(&[policy.clone().into(), full.into(), groups.into()])
+        .unwrap();
+    let image = finish(with_log(&[]), &request(&lost), &[1, 2]).image;
+    assert_eq!((image.full_policy_of("a"), image.topics().count()), (Some(&policy), 3));
+    assert_eq!(image.acls().memberships().of("alice").names(), ["payments"]);
+}
+
+#[test]
 fn a_restore_keeps_the_balancers_default_but_not_its_work() {
     for is_founded_with_balancer in [false, true] {
         let (mut lost, ids) = lost();

@@ -13,6 +13,7 @@ use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
 use crate::image::{MetadataImage, broker_ids};
+use crate::policies::{PolicyCheck, PolicyViolation, Shape};
 use crate::proto::{
     CreatePartitionsItem, CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsResult, MetadataRecord,
 };
@@ -70,6 +71,9 @@ pub enum CreatePartitionsError {
     /// The new partitions exceed the limit for one request, or a broker's limit on replicas.
     #[error(transparent)]
     Budget(#[from] BudgetError),
+    /// A policy forbids the change.
+    #[error(transparent)]
+    Policy(#[from] PolicyViolation),
 }
 
 /// Handles CreatePartitions. With `validate_only`, the response is the same, but no records are produced.
@@ -101,11 +105,12 @@ pub fn create_partitions(
     }
     let mut records = Vec::new();
     let mut budget = Budget::default();
+    let mut policies = PolicyCheck::new(image, context.defaults);
     for item in &request.topics {
         if refused.contains(item.name.as_str()) {
             continue;
         }
-        let decided = grow(image, item, &mut budget, context);
+        let decided = grow(image, item, &mut budget, &mut policies, context);
         topics.push(result(item, decided.as_ref().err()));
         records.extend(decided.into_iter().flatten());
     }
@@ -130,6 +135,7 @@ fn grow(
     image: &MetadataImage,
     item: &CreatePartitionsItem,
     budget: &mut Budget,
+    policies: &mut PolicyCheck<'_>,
     context: &mut ControlContext<'_>,
 ) -> Result<Vec<MetadataRecord>, CreatePartitionsError> {
     let topic = image.topic(&item.name).ok_or(CreatePartitionsError::UnknownTopic)?;
@@ -168,6 +174,11 @@ fn grow(
     if !item.assignments.is_empty() {
         records.extend(pin_created(image, topic.id, present..item.count));
     }
+    let shape = Shape {
+        partitions: topic.partitions.len() + added,
+        ..Shape::of(image, topic)
+    };
+    policies.admit(&item.name, shape)?;
     budget.take(image, &assignments, context)?;
     context.charge(image, added)?;
     Ok(records)

@@ -15,6 +15,7 @@ use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
 use crate::image::{ConfigMap, ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, broker_ids, config_record};
+use crate::policies::{PolicyCheck, PolicyViolation, Shape};
 use crate::proto::{ConfigEntry, CreateTopicItem, CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, Topic};
 use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes};
 use crate::schemas;
@@ -68,6 +69,9 @@ pub enum CreateTopicError {
     /// The new partitions exceed the limit for one request, or a broker's limit on replicas.
     #[error(transparent)]
     Budget(#[from] BudgetError),
+    /// A policy forbids the change.
+    #[error(transparent)]
+    Policy(#[from] PolicyViolation),
     /// The client has exceeded its `controller_mutation_rate` quota.
     #[error(transparent)]
     QuotaUsedUp(#[from] QuotaUsedUp),
@@ -117,10 +121,11 @@ pub fn create_topics(
     let too_many = Budget::default().check_partitions(requested).err();
     let mut records = Vec::new();
     let mut earlier = EarlierTopics::default();
+    let mut policies = PolicyCheck::new(image, context.defaults);
     for item in acceptable {
         let created = match too_many {
             Some(error) => Err(error.into()),
-            None => create(image, item, &mut earlier, context),
+            None => create(image, item, &mut earlier, &mut policies, context),
         };
         topics.push(match created {
             Ok(created) => {
@@ -174,6 +179,7 @@ fn create(
     image: &MetadataImage,
     item: &CreateTopicItem,
     earlier: &mut EarlierTopics,
+    policies: &mut PolicyCheck<'_>,
     context: &mut ControlContext<'_>,
 ) -> Result<Decision<CreateTopicResult>, CreateTopicError> {
     let name = TopicName::new(&item.name);
@@ -190,6 +196,12 @@ fn create(
         configs.remove(MIN_INSYNC_REPLICAS);
     }
     let partitions = i32::try_from(assignments.len()).unwrap_or(i32::MAX);
+    let shape = Shape {
+        partitions: assignments.len(),
+        replicas: replication_factor,
+        configs: &configs,
+    };
+    policies.admit(&item.name, shape)?;
     earlier.budget.take(image, &assignments, context)?;
     context.charge(image, assignments.len())?;
 

@@ -13,6 +13,7 @@ use super::create_topics::{CreateTopicError, EarlierTopics, check_name, topic_co
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MetadataImage, PartitionRegistration, broker_ids, config_record, topic_ids};
 use crate::levels::Level;
+use crate::policies::{PolicyCheck, Shape};
 use crate::proto::{
     Config, ConfigEntry, MetadataRecord, ProducerIds, ReplacedTopic, RescueTopicRequest, RescueTopicResponse,
     RescuedPartition, RescuedTopic, SetTopicAside, SetTopicAsideRequest, SetTopicAsideResponse, Topic,
@@ -128,6 +129,16 @@ pub fn rescue_topic(
     // Of two entries with one key, the later one counts.
     let entries = Vec::from_iter(inherited.chain(request.configs.iter().cloned()));
     let configs = topic_configs(image, &name, &entries, context).map_err(refusal)?;
+    // A replacement repairs an existing topic, whatever rules that breaks (POLICY-1).
+    if namesake.is_none() && image.replaced_topic(&request.name).is_none() {
+        let replicas = request.partitions.iter().map(|it| it.holders.len() + it.others.len());
+        let shape = Shape {
+            partitions: request.partitions.len(),
+            replicas: replicas.min().unwrap_or(usize::MAX),
+            configs: &configs,
+        };
+        PolicyCheck::new(image, context.defaults).admit(&request.name, shape)?;
+    }
     if topic_id.is_empty() {
         let topic_id = uuid_bytes(context.new_topic_id(image).0);
         return Ok(Decision::unchanged(RescueTopicResponse { topic_id }));

@@ -16,6 +16,7 @@ use crate::control::configs::tiered_topics::check_change;
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MetadataImage, broker_ids, config_record, numbers};
 use crate::levels::Level;
+use crate::policies::PolicyCheck;
 use crate::proto::{
     BrokerIds, ConfigEntry, FormerLog, FormerMember, KeptTopic, MetadataRecord, Partition, RescuedPartition,
     SetTopicAsideRequest, TierMark, Topic, UndeleteTopicRequest, UndeleteTopicResponse,
@@ -87,7 +88,10 @@ pub(in crate::control) fn undelete_topic(
     image.pass_on_mirror(kept.successor(), &request.name, &[kept.id()], &mut records);
     let mut created = image.clone();
     created.replay_all(&records).map_err(invalid)?;
-    records.extend(config_records(created, kept, request, context)?);
+    let configs = config_records(created.clone(), kept, request, context)?;
+    created.replay_all(&configs).map_err(invalid)?;
+    PolicyCheck::new(image, context.defaults).admit_in(&created, &request.name)?;
+    records.extend(configs);
     let undeleted = KeptTopic {
         is_undeleted: true,
         deadline_ms: kept.deadline_ms.max(context.now.0.saturating_add(OFFSETS_GRACE_MS)),

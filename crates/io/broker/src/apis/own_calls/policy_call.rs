@@ -1,0 +1,81 @@
+//! The call of `proto/policies.proto`, in a tagged field of DescribeCluster.
+
+use access::{Operation, Resource, ResourceType};
+use bytes::Bytes;
+use metadata::levels::Level;
+use metadata::policies::statuses;
+use metadata::proto::control_request::Request;
+use metadata::proto::control_response::Response;
+use metadata::proto::{Message, PolicyCall, PolicyReply, PolicyStatus};
+use types::ErrorCode;
+use wire::OwnCall as _;
+use wire::messages::DescribeClusterResponse;
+
+use crate::apis::access::{RequestAccess, denied};
+use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, mismatched};
+use crate::clients::ClientConnection;
+use crate::context::BrokerContext;
+
+/// It bounds the decoded strings. The controller has a lower limit for a policy.
+const CALL_BYTES_MAX: usize = 16 << 10;
+
+pub(crate) async fn handle(
+    broker: &BrokerContext,
+    client: &ClientConnection,
+    access: &RequestAccess<'_>,
+    call: Bytes,
+) -> DescribeClusterResponse {
+    PolicyCall::response(&match answer(broker, client, access, call).await {
+        Ok(policies) => PolicyReply {
+            policies,
+            ..PolicyReply::default()
+        },
+        Err(error) => PolicyReply {
+            error_code: error.code.code().into(),
+            error_message: error.message,
+            ..PolicyReply::default()
+        },
+    })
+}
+
+async fn answer(
+    broker: &BrokerContext,
+    client: &ClientConnection,
+    access: &RequestAccess<'_>,
+    call: Bytes,
+) -> Result<Vec<PolicyStatus>, ApiError> {
+    let Some(Ok(call)) = (call.len() <= CALL_BYTES_MAX).then(|| PolicyCall::decode(call)) else {
+        let message = format!("the call is malformed, or has more than {CALL_BYTES_MAX} bytes");
+        return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+    };
+    let operation = call.change.as_ref().map_or(Operation::Describe, |_| Operation::Alter);
+    let checked = access.check(operation, Resource::CLUSTER);
+    checked.map_err(|_| denied(ResourceType::Cluster))?;
+    let image = broker.shared.image.load_full();
+    if image.level() < Level::POLICIES {
+        let message = "policies need a finished upgrade: run `klamm cluster upgrade finish`";
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
+    }
+    let is_list = call.change.is_none() && call.describe.is_none();
+    let policies = match (call.change, call.describe) {
+        (Some(change), _) => {
+            match ask_controller(broker, client, Request::AlterPolicy(change), DEFAULT_TIMEOUT_MS).await? {
+                Response::AlterPolicy(response) => Vec::from_iter(response.policy),
+                _ => return Err(mismatched()),
+            }
+        }
+        (None, Some(prefix)) => Vec::from_iter(image.policy(&prefix).cloned()),
+        (None, None) => image.policies().cloned().collect(),
+    };
+    // This visits every topic of the policies.
+    let image = broker.shared.image.load_full();
+    let found = broker.replicas.pool().run(move || statuses(&image, policies, !is_list));
+    let mut found = found
+        .await
+        .ok_or_else(|| ApiError::new(ErrorCode::RequestTimedOut, "the broker is stopping"))?;
+    for status in &mut found {
+        let breaches = &mut status.breaches;
+        breaches.retain(|it| it.topic.is_empty() || access.may_see(Operation::Describe, Resource::topic(&it.topic)));
+    }
+    Ok(found)
+}

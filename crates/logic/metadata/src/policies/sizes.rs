@@ -1,0 +1,72 @@
+//! Adds up the stored bytes of each policy on the active controller (POLICY-2).
+//!
+//! Leaders report the sizes of single partitions, so a new leader replaces its predecessor's figure. A failover then
+//! neither counts a partition twice nor forgets it. A new controller knows no sizes, so the verdict is in the metadata.
+//! A part of the sizes can prove that a policy is full. Only all of them prove that it has room again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use types::{BrokerId, TopicIdPartition};
+
+use crate::image::{MetadataImage, TopicImage};
+use crate::proto::{Policy, PolicyFullness, SizeReport};
+use crate::record::partition_from;
+
+/// The last reported size of each partition that counts for a `max_bytes`.
+#[derive(Debug, Default)]
+pub struct PolicySizes(BTreeMap<TopicIdPartition, u64>);
+
+/// The topics that count for a `max_bytes`, once for each such policy.
+pub fn limited_topics(image: &MetadataImage) -> impl Iterator<Item = &Arc<TopicImage>> {
+    let limited = image.policies().filter(|policy| policy.max_bytes.is_some());
+    limited.flat_map(move |policy| image.topics_under(policy))
+}
+
+impl Policy {
+    /// Whether a verdict on an earlier version of this policy still holds.
+    pub(crate) fn keeps(&self, full: &PolicyFullness) -> bool {
+        self.max_bytes.is_some_and(|most| most <= full.stored_bytes)
+    }
+}
+
+impl PolicySizes {
+    /// Takes the sizes of the partitions that the report's broker still leads.
+    pub fn add(&mut self, image: &MetadataImage, report: &SizeReport) {
+        let leader = Some(BrokerId(report.broker_id));
+        for size in &report.sizes {
+            if let Ok(id) = partition_from(&size.topic_id, size.index)
+                && image.partition(id).is_some_and(|partition| partition.leader == leader)
+            {
+                self.0.insert(id, size.bytes);
+            }
+        }
+    }
+
+    /// The verdicts that differ from those in the metadata. Forgets the partitions that no longer count.
+    pub fn verdicts(&mut self, image: &MetadataImage) -> Vec<PolicyFullness> {
+        let (known, mut verdicts) = (std::mem::take(&mut self.0), Vec::new());
+        for policy in image.policies() {
+            let Some(max_bytes) = policy.max_bytes else { continue };
+            let (mut stored_bytes, mut has_all) = (0_u64, true);
+            for (id, _) in image.topics_under(policy).flat_map(|topic| topic.partitions_with_ids()) {
+                let Some(&bytes) = known.get(&id) else {
+                    has_all = false;
+                    continue;
+                };
+                stored_bytes = stored_bytes.saturating_add(bytes);
+                self.0.insert(id, bytes);
+            }
+            let is_full = stored_bytes >= max_bytes;
+            if (is_full || has_all) && is_full != image.fullness(&policy.prefix).is_some() {
+                verdicts.push(PolicyFullness {
+                    prefix: policy.prefix.clone(),
+                    is_full,
+                    stored_bytes,
+                    max_bytes,
+                });
+            }
+        }
+        verdicts
+    }
+}
