@@ -6,8 +6,8 @@ use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
     AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
-    LoginArgs, LogoutArgs, MirrorCommand, PointCommand, ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand,
-    TopArgs, TopicCommand, TransactionCommand, UserCommand,
+    LoginArgs, LogoutArgs, MirrorCommand, PointCommand, PolicyCommand, ProduceArgs, ProfileCommand, QuotaCommand,
+    SchemaCommand, TopArgs, TopicCommand, TransactionCommand, UserCommand,
 };
 use console::ConsoleArguments;
 use terminal::output::{report_error, write_bytes};
@@ -58,6 +58,9 @@ pub(crate) enum Command {
     /// List, set and delete the quotas of users, clients and IP addresses.
     #[command(subcommand)]
     Quota(QuotaCommand),
+    /// List, set and delete the rules and limits for topics with a prefix.
+    #[command(subcommand)]
+    Policy(PolicyCommand),
     /// Show which clients and topics load the brokers, live, and the command that sets a quota.
     Top(Box<TopArgs>),
     /// List and describe transactions, find hanging ones, and abort them.
@@ -135,6 +138,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Acl(command) => command.run(&runtime()?),
         Command::User(command) => command.run(&runtime()?),
         Command::Quota(command) => command.run(&runtime()?),
+        Command::Policy(command) => runtime()?.block_on(command.run()),
         Command::Top(args) => runtime()?.block_on(args.run()),
         Command::Transaction(command) => command.run(&runtime()?),
         Command::Profile(command) => command.run(),

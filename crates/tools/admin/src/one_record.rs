@@ -77,6 +77,12 @@ pub async fn try_record(
         .is_some())
 }
 
+/// As [`try_record`], with a small record for the topic's first partition.
+pub async fn try_any_record(brokers: &mut Brokers, topic: &str) -> Result<bool> {
+    let record = NewRecord::new(types::TimestampMs(crate::transactions::now_ms()?), "key", "value");
+    try_record(brokers, &(topic.to_owned(), 0), record, Compression::None).await
+}
+
 async fn leader_of(brokers: &mut Brokers, place: &TopicPartition) -> Result<i32> {
     let (topic, partition) = place;
     let leader = leaders(&brokers.refresh(Some(&[topic.as_str()])).await?).remove(place);

@@ -1,13 +1,17 @@
 //! Policies: the rules for all topics whose names have one prefix.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context as _, Result};
 use metadata::proto::{AlterPolicyRequest, PolicyCall};
 pub use metadata::proto::{Policy, PolicyBreach, PolicyStatus};
 use types::ErrorCode;
 use wire::OwnCall as _;
 
+use crate::brokers::Brokers;
 use crate::connection::Cluster;
 use crate::error_advice::accepted;
+use crate::partitions::{all_log_dirs, log_dirs_of};
 
 /// The error of every function here on a cluster that has no policies. Test for it with `error.is::<Unsupported>()`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,6 +71,28 @@ pub async fn delete(cluster: &mut Cluster, prefix: &str, validate_only: bool) ->
     };
     let deleted = ask(cluster, "deleting the policy", &change(policy, true, validate_only)).await?;
     Ok(!deleted.is_empty())
+}
+
+/// The bytes that count for each of these policies, as far as the running brokers have them. Fails if one doesn't answer.
+pub async fn stored_bytes(brokers: &mut Brokers, policies: &[&Policy]) -> Result<Vec<u64>> {
+    let requests = Vec::from_iter(brokers.ids().into_iter().map(|id| (id, all_log_dirs())));
+    // The largest replica stands for the leader's.
+    let mut sizes = BTreeMap::<_, u64>::new();
+    for (id, response) in brokers.call_each(requests, brokers.timeout()).await {
+        for replica in log_dirs_of(id, response?)?.into_iter().flat_map(|it| it.replicas) {
+            let size = sizes.entry(replica.place).or_default();
+            *size = u64::try_from(replica.size).unwrap_or(0).max(*size);
+        }
+    }
+    let sum = |policy: &&Policy| -> u64 {
+        let following = sizes.range((policy.prefix.clone(), 0)..);
+        let matching = following.take_while(|((topic, _), _)| topic.starts_with(&policy.prefix));
+        matching
+            .filter(|((topic, _), _)| policy.covers(topic))
+            .map(|(_, size)| size)
+            .sum()
+    };
+    Ok(policies.iter().map(sum).collect())
 }
 
 fn change(policy: Policy, delete: bool, validate_only: bool) -> PolicyCall {

@@ -130,7 +130,7 @@ impl TopArgs {
         lines.extend([String::new(), table(&header, rows)]);
         if let (Some(effect), Some(command)) = (&shown.quota_effect, &shown.quota_command) {
             lines.push(format!("\n{effect}:\n  {command}"));
-        } else if self.by == By::Topic {
+        } else if matches!(self.by, By::Topic | By::Policy) {
             lines.push("\nQuotas apply to clients. --by client-topic shows those of each topic.".to_owned());
         }
         lines.join("\n")

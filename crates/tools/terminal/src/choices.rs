@@ -88,6 +88,7 @@ impl Choice for By {
                 Self::ClientTopic,
                 word("client-topic", "A user with a client id and a topic"),
             ),
+            (Self::Policy, word("policy", "The topics of a policy")),
         ]
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use metadata::proto::{Usage, UsageCall, UsageReply};
+use metadata::proto::{Policy, Usage, UsageCall, UsageReply};
 use serde::Serialize;
 use types::Check;
 use wire::OwnCall as _;
@@ -12,6 +12,7 @@ use wire::messages::DescribeClusterResponse;
 use super::row::{By, Names, Order, Row, rounded};
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
+use crate::policies;
 
 /// Why a broker tells no usage.
 pub const NO_USAGE: &str = "Apache Kafka doesn't report the usage of clients";
@@ -41,7 +42,28 @@ impl UsageReport {
         let asked = only.map_or_else(|| brokers.ids(), |id| vec![id]);
         let requests = asked.into_iter().map(|id| (id, call.request())).collect();
         let responses = brokers.call_each(requests, brokers.timeout()).await;
-        Self::of(responses.into_iter().collect(), only.is_none())
+        let mut report = Self::of(responses.into_iter().collect(), only.is_none())?;
+        if let Some(report) = report.as_mut().filter(|_| by == By::Policy) {
+            report.sum_by(&policies::list(&mut brokers.take_any().await?).await?);
+        }
+        Ok(report)
+    }
+
+    /// Replaces the rows of topics with one for each policy. A topic counts for its longest prefix alone, so the rows still
+    /// add up. `policies` is sorted by prefix.
+    fn sum_by(&mut self, policies: &[Policy]) {
+        let mut rows = Vec::from_iter(policies.iter().map(|policy| {
+            let mut row = Row::default();
+            row.names.policy = Some(format!("{}*", policy.prefix));
+            row
+        }));
+        for row in std::mem::take(&mut self.rows) {
+            let topic = row.names.topic.unwrap_or_default();
+            let found = policies.iter().rposition(|policy| policy.covers(&topic));
+            *found.map_or(&mut self.others_per_second, |at| &mut rows[at].per_second) += row.per_second;
+        }
+        rows.sort_by(|a, b| b.rank(Order::Load).total_cmp(&a.rank(Order::Load)));
+        self.rows = rows;
     }
 
     fn of(responses: BTreeMap<i32, Result<DescribeClusterResponse>>, wants_all: bool) -> Result<Option<Self>> {
@@ -102,6 +124,30 @@ mod tests {
     use metadata::proto::UsageRow;
 
     use super::*;
+
+    #[test]
+    fn a_topic_counts_for_its_longest_prefix() {
+        let topics = [("a.x", 1.0), ("a.y", 2.0), ("a.b.x", 4.0), ("c", 8.0)];
+        let rows = topics.map(|(topic, bytes)| {
+            let mut row = Row::default();
+            (row.names.topic, row.per_second.bytes_in) = (Some(topic.to_owned()), bytes);
+            row
+        });
+        let mut report = UsageReport {
+            rows: rows.into(),
+            ..UsageReport::default()
+        };
+        report.sum_by(&["a.", "a.b.", "d"].map(|prefix| Policy {
+            prefix: prefix.to_owned(),
+            ..Policy::default()
+        }));
+        let sums = report
+            .rows
+            .iter()
+            .map(|row| format!("{} {}", row.names.cells().join(" "), row.per_second.bytes_in));
+        assert_eq!(Vec::from_iter(sums), ["a.b.* 4", "a.* 3", "d* 0"]);
+        assert_eq!(report.others_per_second.bytes_in, 8.0);
+    }
 
     #[test]
     fn answers_are_added_and_each_missing_broker_is_named() {

@@ -24,6 +24,8 @@ pub enum By {
     Topic,
     /// A user with a client id and a topic
     ClientTopic,
+    /// The topics of a policy
+    Policy,
 }
 
 impl By {
@@ -35,6 +37,7 @@ impl By {
             Self::ClientId => &["Client id"],
             Self::Address => &["Address"],
             Self::Topic => &["Topic"],
+            Self::Policy => &["Policy"],
             Self::ClientTopic => &["Client id", "User", "Topic"],
         }
     }
@@ -45,7 +48,7 @@ impl By {
             Self::User => UsageView::User,
             Self::ClientId => UsageView::ClientId,
             Self::Address => UsageView::Address,
-            Self::Topic => UsageView::Topic,
+            Self::Topic | Self::Policy => UsageView::Topic,
             Self::ClientTopic => UsageView::ClientTopic,
         }
     }
@@ -94,12 +97,15 @@ pub struct Names {
     pub address: Option<String>,
     /// The topic's name.
     pub topic: Option<String>,
+    /// A policy's prefix, followed by `*`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policy: Option<String>,
 }
 
 impl Names {
     /// The names in printable form. An empty client id is a dash.
     pub fn cells(&self) -> Vec<String> {
-        let names = [&self.client_id, &self.user, &self.address, &self.topic]
+        let names = [&self.client_id, &self.user, &self.address, &self.topic, &self.policy]
             .into_iter()
             .flatten();
         names
@@ -144,6 +150,7 @@ impl From<UsageRow> for Row {
                 user: row.user,
                 address: row.address,
                 topic: row.topic,
+                policy: None,
             },
             per_second: row.usage.unwrap_or_default(),
         }

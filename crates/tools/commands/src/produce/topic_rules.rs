@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Once;
 
+use admin::brokers::Brokers;
 use admin::connection::{Cluster, Connection};
 use admin::error_advice::is_refused_with;
 use admin::mirrors::mirrors_by_topic;
+use admin::one_record::try_any_record;
 use admin::topics::{describe_one, effective_configs, has_retention_grace};
 use admin::transactions::now_ms;
 use admin::words::utc_text;
@@ -193,13 +195,25 @@ impl TopicRules {
                     shell::name(&mirror),
                     shell::name(&topic.replace('.', r"\."))
                 ),
-                None => "the topic is read-only, as those of a mirror and of the schema registry are\n\
-                         `klamm mirror list` shows the mirrors"
-                    .to_owned(),
+                None => policy_reason(connection, topic).await.unwrap_or_else(|| {
+                    "the topic is mirrored, is the schema registry's, or has reached the bytes of its policy\n\
+                     see `klamm mirror list` and `klamm policy list`"
+                        .to_owned()
+                }),
             },
             _ => return None,
         })
     }
+}
+
+/// The leader's own words for POLICY_VIOLATION, from a dry run. That needs only the permission to write.
+async fn policy_reason(connection: &Connection, topic: &str) -> Option<String> {
+    let mut brokers = Brokers::reach(connection).await.ok()?;
+    let tried = try_any_record(&mut brokers, topic).await;
+    let error = tried
+        .err()
+        .filter(|error| is_refused_with(error, ErrorCode::PolicyViolation))?;
+    Some(error.to_string())
 }
 
 fn raise_limit(topic: &str) -> String {
