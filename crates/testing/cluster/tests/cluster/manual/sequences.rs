@@ -20,13 +20,42 @@ fn one_cluster_goes_from_the_readme_through_the_main_guides_to_a_restore() {
 }
 
 #[test]
-fn a_new_cluster_is_secured_and_gets_quotas() {
+fn a_new_cluster_is_secured_and_shared_by_teams() {
     let mut reader = Reader::new();
     let page = read_page("secure-a-new-cluster");
     reader.configure(&page);
     reader.start();
     assert!(reader.follow(&page).contains("allowed: ALLOW User:app WRITE"));
     assert!(reader.follow(&read_page("quotas")).contains("102400"));
+    share(&mut reader);
+}
+
+/// Follows the guide, and then tries what it promises as a member of a team.
+fn share(reader: &mut Reader) {
+    let output = reader.follow(&read_page("shared-cluster"));
+    assert!(output.contains("it needs at least 3 replicas, not 1"));
+    let alice = |line: &str| {
+        let (command, comment) = line.split_once('#').unwrap_or((line, ""));
+        reader.run(&format!("klamm {command} --command-config alice.properties #{comment}"))
+    };
+    assert!(alice("topic create search.mine # exits with 1").contains("AUTHORIZATION"));
+    assert!(alice("policy delete 'payments.*' # exits with 1").contains("AUTHORIZATION"));
+    let forever = alice("topic alter payments.refunds -c retention.ms=-1 --dry-run # exits with 1");
+    assert!(forever.contains("POLICY_VIOLATION") && forever.contains("retention.ms from 0"));
+
+    alice("produce payments.refunds kept");
+    assert!(reader.run("klamm top --by policy").contains("payments.*"));
+    assert!(
+        reader
+            .run("klamm policy set 'payments.*' --max-bytes 10")
+            .contains("max-retention")
+    );
+    reader.run("klamm policy list | grep refused # repeat");
+    let refusal = alice("produce payments.refunds refused # exits with 1");
+    assert!(refusal.contains("allows its topics 10 bytes"), "{refusal}");
+    assert!(alice("consume payments.refunds --from-beginning --exit-at-end").contains("kept\n"));
+    alice("topic empty payments.refunds --yes");
+    alice("produce payments.refunds again # repeat");
 }
 
 /// The later guides edit `server.properties`. So the nodes stand in for `klamm dev`, which also has the registry on.
@@ -119,6 +148,8 @@ fn undo(reader: &mut Reader) {
 
 /// Loses all disks. What each of the earlier guides has made must return.
 fn restore(reader: &mut Reader) {
+    reader.run("klamm user groups app --add readers && klamm acl allow Group:readers read --topic greetings");
+    reader.run("klamm policy set 'orders*' --max-partitions 7");
     reader.run("klamm bucket point");
     reader.cluster.kill9_all().unwrap();
     for node in reader.cluster.nodes() {
@@ -143,6 +174,16 @@ fn restore(reader: &mut Reader) {
             .contains("newer\n")
     );
 
+    assert!(
+        reader
+            .run("klamm acl check app read --topic greetings")
+            .contains("ALLOW Group:readers")
+    );
+    assert!(
+        reader
+            .run("klamm topic create orders-wide -p 8 # exits with 1")
+            .contains("at most 7 partitions")
+    );
     reader.run("klamm produce orders returned --command-config app.properties");
     let unread = "klamm consume orders -g billing --from-beginning --exit-at-end --command-config app.properties";
     assert_eq!(reader.run(&format!("{unread} 2>/dev/null")), "returned\n");
