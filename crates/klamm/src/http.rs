@@ -222,7 +222,7 @@ impl NodeHealth {
     }
 }
 
-/// Whether responses may name topics, groups and clients. A secured node hides them on a port that nobody has asked for.
+/// Whether responses may name topics, groups, users and clients. A secured node hides them on a port that nobody has asked for.
 fn shows_names(config: &ServerConfig) -> bool {
     let mut protocols = config
         .listeners

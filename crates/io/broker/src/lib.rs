@@ -19,7 +19,7 @@ mod view;
 pub use apis::{ApiState, MisfitCount};
 pub use broker::Broker;
 pub use client::{Dialer, TcpDialer};
-pub use clients::{ClientConnection, ClientSoftware, ClientTelemetry, ClientUsage};
+pub use clients::{ClientConnection, ClientSoftware, ClientTelemetry, ClientUsage, UserUsage};
 pub use context::{ApiRequest, BrokerContext, NodeContext, QuorumMember};
 pub use environment::BrokerEnvironment;
 pub use metrics::{ApiLabels, BrokerMetrics, RequestTimes, TimeCounts};

@@ -91,7 +91,7 @@ fn entry(origin: Origin, row: &Row) -> MetricEntry {
     }
     let reporter = match source {
         Source::Process(_) | Source::ScarceResources => "node",
-        Source::HeaviestClients => "broker",
+        Source::HeaviestClients | Source::User(_) => "broker",
         Source::Broker(_) | Source::ReplicaCount(_) | Source::Volume(_) | Source::Topic(_) | Source::Mirror(_) => {
             "broker"
         }

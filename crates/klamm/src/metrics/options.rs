@@ -25,7 +25,7 @@ pub(crate) struct ScrapeOptions {
     without: Vec<Origin>,
     /// Whether the series of each partition are wanted. Without the parameter, their number decides.
     partitions: Option<bool>,
-    /// Whether series that name topics, groups, mirrors, brokers or clients are left out. No parameter changes that.
+    /// Whether series that name topics, groups, mirrors, brokers, users or clients are left out. No parameter changes that.
     pub(super) hides_names: bool,
 }
 

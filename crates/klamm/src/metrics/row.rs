@@ -11,6 +11,7 @@ use broker::{
     BrokerSnapshot, BucketSnapshot, BucketTopic, MirrorSnapshot, MirrorTopicSnapshot, PartitionLag, ReplicaGauges,
     ReplicaSnapshot, SharePartitionValue, TopicTraffic, VolumeSnapshot,
 };
+use metadata::proto::Usage;
 use metadata::{MetadataImage, PartitionRegistration};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelValue, LabelValueEncoder, MetricEncoder, NoLabelSet};
@@ -99,6 +100,7 @@ pub(super) enum Source {
     SchemaMisfits,
     ScarceResources,
     HeaviestClients,
+    User(fn(&Usage) -> f64),
     Bucket(fn(&BucketSnapshot) -> Option<f64>),
     BucketByTopic(fn(&BucketTopic) -> u64),
     BrokerCount,
@@ -180,6 +182,7 @@ impl Source {
             Self::SchemaMisfits => &["topic", "reason", "action"],
             Self::ScarceResources => &["resource"],
             Self::HeaviestClients => &["resource", "rank", "client_id"],
+            Self::User(_) => &["user"],
             Self::BrokerAddresses => &["id", "address"],
             Self::Connections => &["listener"],
             Self::RequestCounts => &["request"],
@@ -299,6 +302,10 @@ impl Source {
             }),
             Self::ScarceResources => scarce_resources(scrape, out),
             Self::HeaviestClients => heaviest_clients(scrape, out),
+            Self::User(value) => broker
+                .iter()
+                .flat_map(|broker| &broker.users)
+                .try_for_each(|user| out.put(&[Text(&user.label)], value(&user.usage))),
             Self::Bucket(value) => out.put(&[], bucket.and_then(value)),
             Self::BucketByTopic(value) => bucket
                 .iter()
@@ -381,7 +388,6 @@ fn scarce_resources(scrape: &Scrape, out: &mut SeriesWriter<'_>) -> fmt::Result 
     Ok(())
 }
 
-/// Names no users, because a scrape needs no login.
 fn heaviest_clients(scrape: &Scrape, out: &mut SeriesWriter<'_>) -> fmt::Result {
     for scarce in scrape.broker.iter().flat_map(|broker| &broker.scarce) {
         for (rank, client) in (1..).zip(&scarce.heaviest) {

@@ -46,6 +46,30 @@ const OWN: &[Row] = &[
         HeaviestClients,
     ),
     Row(
+        "klamm_user_produced_bytes",
+        Counter,
+        "Bytes of records that a user has sent, also refused ones",
+        User(|usage| usage.bytes_in),
+    ),
+    Row(
+        "klamm_user_fetched_bytes",
+        Counter,
+        "Bytes of records that a user has fetched",
+        User(|usage| usage.bytes_out),
+    ),
+    Row(
+        "klamm_user_requests",
+        Counter,
+        "Requests of a user after the login",
+        User(|usage| usage.requests),
+    ),
+    Row(
+        "klamm_user_throttle_seconds",
+        Counter,
+        "Time for which quotas have paused a user's connections",
+        User(|usage| usage.throttle_ms / 1e3),
+    ),
+    Row(
         "process_cpu_seconds",
         Counter,
         "CPU time of the process",

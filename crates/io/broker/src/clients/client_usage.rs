@@ -1,4 +1,4 @@
-//! Counts what clients use, for `klamm top`.
+//! Counts what clients use, for `klamm top` and the metrics of each user.
 //!
 //! A request only adds to the meter of its own connection, so connections share no lock and look up no name. The meters
 //! are emptied into the broker's tables once a second, and when a connection ends. Each view has a table of its own.
@@ -13,8 +13,8 @@ use std::time::Duration;
 use metadata::proto::{Usage, UsageRow, UsageView};
 use metadata::usage::NAME_BYTES_MAX;
 use parking_lot::Mutex;
-use quota::{UsageRates, UsageTable};
-use types::TopicId;
+use quota::{UsageRates, UsageTable, UsageTotals};
+use types::{TopicId, shell};
 
 use super::ClientConnection;
 
@@ -68,12 +68,22 @@ pub(crate) struct UsageMeter {
     pub(super) uncounted_throttle: Duration,
 }
 
+/// What a user has used since the broker's start.
+#[derive(Debug)]
+pub struct UserUsage {
+    /// The user's name as the value of a label, or `(others)`.
+    pub label: String,
+    /// The sums, which never fall.
+    pub usage: Usage,
+}
+
 /// The recent usage of a broker's clients.
 #[derive(Debug, Default)]
 pub struct ClientUsage {
     /// The meters of the open connections, by their ids.
     meters: Mutex<BTreeMap<u64, Arc<Mutex<UsageMeter>>>>,
     tables: Mutex<[UsageTable<UsageKey>; VIEWS]>,
+    users: Mutex<UsageTotals<Arc<str>>>,
 }
 
 impl ClientUsage {
@@ -88,6 +98,17 @@ impl ClientUsage {
             self.empty(&mut meter);
         }
         self.tables.lock().iter_mut().for_each(|table| table.advance(elapsed));
+        self.users.lock().advance(elapsed);
+    }
+
+    /// The sums of each user, up to the last call of [`Self::collect`] at least.
+    pub(crate) fn users(&self) -> Vec<UserUsage> {
+        let users = self.users.lock();
+        let labelled = users.shown().map(|(user, usage)| UserUsage {
+            label: user.map_or_else(|| "(others)".to_owned(), |user| label(user)),
+            usage,
+        });
+        labelled.collect()
     }
 
     pub(crate) fn rates(&self, view: UsageView) -> UsageRates<UsageKey> {
@@ -159,6 +180,9 @@ impl ClientUsage {
                 topics.entry(*topic).or_default().throttle_ms = total.throttle_ms;
             }
         }
+        if let Some(user) = &meter.key.user {
+            self.users.lock().add(user, total);
+        }
         let mut tables = self.tables.lock();
         for view in [Client, User, ClientId, Address] {
             tables[view as usize].add(meter.key.in_view(view, None), total);
@@ -168,6 +192,15 @@ impl ClientUsage {
                 tables[view as usize].add(meter.key.in_view(view, Some(topic)), usage);
             }
         }
+    }
+}
+
+/// An odd name is quoted and escaped. No two names get the same label, because Prometheus refuses a repeated series.
+fn label(user: &str) -> String {
+    if user.is_empty() || user.starts_with(['"', '(']) || user.contains(shell::is_control) {
+        format!("{user:?}")
+    } else {
+        user.to_owned()
     }
 }
 
@@ -213,6 +246,24 @@ mod tests {
     }
 
     #[test]
+    fn each_user_has_its_own_label_and_keeps_its_sums_after_its_connections() {
+        let usage = ClientUsage::default();
+        for name in ["CN=a\\, b", "(others)", "", "a\n\u{1b}", r#""a\n\u{1b}""#, "CN=a\\, b"] {
+            let mut client = connection(1);
+            client.principal.name = name.to_owned();
+            usage.on_request(&client, "app");
+            usage.on_produce(&client, None, 10);
+            usage.on_connection_end(&client);
+        }
+        (0..20).for_each(|_| usage.collect(SECOND));
+        let users = usage.users();
+        let shown = BTreeMap::from_iter(users.iter().map(|it| (it.label.as_str(), it.usage.bytes_in)));
+        assert_eq!(shown.len(), 6, "{shown:?}");
+        assert_eq!((shown["CN=a\\, b"], shown["(others)"]), (20.0, 0.0));
+        assert!(shown.keys().all(|it| !it.is_empty() && !it.contains(char::is_control)));
+    }
+
+    #[test]
     fn each_client_id_of_a_connection_has_its_own_row() {
         let (usage, client) = (ClientUsage::default(), connection(1));
         for client_id in ["a", "b", "a"] {
@@ -236,5 +287,6 @@ mod tests {
         }
         (0..4).for_each(|_| usage.collect(SECOND));
         assert_eq!(rows(&usage, UsageView::Client), []);
+        assert_eq!(usage.users()[0].usage.throttle_ms, 20_000.0);
     }
 }

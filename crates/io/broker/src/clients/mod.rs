@@ -14,7 +14,7 @@ mod throttled_readers;
 pub use client_connection::{ClientConnection, ClientSoftware};
 pub(crate) use client_quotas::{Charge, ClientQuotas, QuotaClient, QuotaKind};
 pub use client_telemetry::ClientTelemetry;
-pub use client_usage::ClientUsage;
+pub use client_usage::{ClientUsage, UserUsage};
 pub(crate) use departures::{Departures, KnownDepartures, Notice};
 pub(crate) use newcomer_watch::watch_newcomers;
 pub(crate) use scarce_resources::scarce_resources;

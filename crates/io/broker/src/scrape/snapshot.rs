@@ -23,7 +23,7 @@ use super::group_lag::group_lags;
 use super::share_lag::leader_values;
 use super::{GroupLag, SharePartitionValue};
 use crate::apis::{MisfitCount, api_name};
-use crate::clients::scarce_resources;
+use crate::clients::{UserUsage, scarce_resources};
 use crate::context::BrokerContext;
 use crate::metrics::{ApiLabels, BrokerMetrics, TimeCounts};
 
@@ -83,6 +83,8 @@ pub struct BrokerSnapshot {
     pub shares: ShareCounts,
     /// The records that have failed the schema check here.
     pub misfits: Vec<MisfitCount>,
+    /// What each user has used.
+    pub users: Vec<UserUsage>,
     /// The resources for which clients wait.
     pub scarce: Vec<ScarceResource>,
     /// This broker's part in each mirror.
@@ -157,6 +159,7 @@ impl BrokerScraper {
             share_blocked_records: leader_values(&queues, &image, |it| it.blocked),
             shares: broker.share_partitions.counts(),
             misfits: broker.apis.misfits.counts(&image),
+            users: broker.usage.users(),
             scarce: scarce_resources(broker),
             mirrors: mirror_snapshots(&broker.mirrors, &image),
             registry: broker.registry.counts(),

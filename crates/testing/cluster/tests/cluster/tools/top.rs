@@ -1,4 +1,4 @@
-//! `klamm top`, with real clients.
+//! `klamm top` and the metrics by user, with real clients.
 
 use std::process::Command;
 use std::time::Duration;
@@ -50,6 +50,19 @@ fn top_names_the_clients_and_its_command_throttles_the_first() {
         .unwrap();
     assert!(output.status.success(), "{command}: {output:?}");
     lead(WRITER, "throttle", "throttleMs", 500_000);
+
+    wait_until("the user's counters", 60, || {
+        let (_, page) = cluster.nodes()[0].http_get("metrics")?;
+        for name in ["produced_bytes", "fetched_bytes", "requests", "throttle_seconds"] {
+            let series = format!("klamm_user_{name}_total{{user=\"ANONYMOUS\"}} ");
+            let value = page
+                .lines()
+                .find_map(|line| line.strip_prefix(&series)?.parse::<f64>().ok());
+            ensure!(value > Some(0.0), "{series}{value:?}");
+        }
+        Ok(Some(()))
+    })
+    .unwrap();
 
     wait_until("the table", 60, || {
         let table = String::from_utf8(cluster.klamm(&["top"])?.stdout)?;
