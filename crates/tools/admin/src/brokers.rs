@@ -48,7 +48,11 @@ impl Brokers {
         })
     }
 
-    fn new(connection: &Connection, addresses: BTreeMap<i32, String>, active_controller: Option<i32>) -> Self {
+    pub(crate) fn new(
+        connection: &Connection,
+        addresses: BTreeMap<i32, String>,
+        active_controller: Option<i32>,
+    ) -> Self {
         let router = Arc::new(connection.router());
         router.set_brokers(addresses);
         Self {

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use serde::Serialize;
+use wire::messages::MetadataResponse;
 
 use crate::brokers::metadata_request;
 use crate::connection::Cluster;
@@ -26,7 +27,10 @@ pub struct ListedTopic {
 
 /// The cluster's topics, sorted by name.
 pub async fn list_topics(cluster: &mut Cluster, exclude_internal: bool) -> Result<Vec<ListedTopic>> {
-    let response = cluster.call(&metadata_request(None)).await?;
+    listed_in(cluster.call(&metadata_request(None)).await?, exclude_internal)
+}
+
+pub(super) fn listed_in(response: MetadataResponse, exclude_internal: bool) -> Result<Vec<ListedTopic>> {
     accepted("listing topics", response.error_code, None)?;
     let topics = response.topics.into_iter().filter_map(|topic| {
         let replica_counts = topic.partitions.iter().map(|one| one.replica_nodes.len());

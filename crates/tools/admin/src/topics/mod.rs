@@ -13,6 +13,7 @@ mod leaders;
 mod listing;
 mod record_deletion;
 mod recovery_plan;
+mod sizes;
 mod survival;
 mod undeletion;
 
@@ -29,5 +30,6 @@ pub use leaders::wait_for_leaders;
 pub use listing::{ListedTopic, list_topics};
 pub use record_deletion::delete_records;
 pub use recovery_plan::{Accepted, Doubts, PlannedGroup, PlannedPartition, RecoveryPlan};
+pub use sizes::{SizedTopic, list_with_sizes};
 pub use survival::{Survival, SurvivalGroup, survival_groups, survival_values};
 pub use undeletion::{NameTaken, UndeleteOptions, Undeleted, Undeletion, choose_deletion, read_acls};

@@ -2,7 +2,8 @@
 
 use admin::advice::completed;
 use admin::brokers::Brokers;
-use admin::topics::{KeptLogs, NO_UNDO, kept_logs, list_topics};
+use admin::mirrors::bytes_text;
+use admin::topics::{KeptLogs, NO_UNDO, SizedTopic, kept_logs, list_with_sizes};
 use admin::words::utc_text;
 use anyhow::{Context as _, Result};
 use clap::Args;
@@ -32,24 +33,32 @@ impl ListArgs {
                 .context(NO_UNDO)?;
             return self.output.write(&kept, |kept| deleted_table(kept));
         }
-        let mut cluster = self.connection.connect().await?;
-        let topics = list_topics(&mut cluster, self.exclude_internal).await?;
+        let topics = list_with_sizes(&self.connection, self.exclude_internal).await?;
         self.output.write(&topics, |topics| {
             if topics.is_empty() {
                 return completed("no topics that you may see; create one with `klamm topic create NAME`");
             }
             // The last column appears only if it marks a topic.
-            let columns = 3 + usize::from(topics.iter().any(|topic| topic.internal));
-            let rows = topics.iter().map(|topic| {
-                let cells = [
-                    topic.topic.clone(),
-                    topic.partitions.to_string(),
-                    topic.replication_factor.to_string(),
-                    if topic.internal { "yes" } else { "no" }.to_owned(),
-                ];
-                cells.into_iter().take(columns)
-            });
-            table(&["topic", "partitions", "replicas", "internal"][..columns], rows)
+            let columns = 4 + usize::from(topics.iter().any(|topic| topic.listed.internal));
+            let rows = topics.iter().map(
+                |SizedTopic {
+                     listed: topic,
+                     size_bytes,
+                 }| {
+                    let cells = [
+                        topic.topic.clone(),
+                        topic.partitions.to_string(),
+                        topic.replication_factor.to_string(),
+                        size_bytes.map_or_else(|| "unknown".to_owned(), bytes_text),
+                        if topic.internal { "yes" } else { "no" }.to_owned(),
+                    ];
+                    cells.into_iter().take(columns)
+                },
+            );
+            table(
+                &["topic", "partitions", "replicas", "size", "internal"][..columns],
+                rows,
+            )
         })
     }
 }

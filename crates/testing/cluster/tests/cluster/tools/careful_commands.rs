@@ -158,7 +158,11 @@ fn internal_topics_are_marked(cluster: &Cluster) {
         "{list}"
     );
     let [list, _] = run(cluster, "topic list --exclude-internal", 0);
-    assert_eq!(list, "TOPIC  PARTITIONS  REPLICAS\nt      1           1\n");
+    let start = "TOPIC  PARTITIONS  REPLICAS  SIZE\nt      1           1         ";
+    assert!(
+        list.starts_with(start) && list.ends_with(" B\n") && list.lines().count() == 2,
+        "{list}"
+    );
     for line in ["topic delete __consumer_offsets", "kafka-topics --delete --topic __.*"] {
         assert!(run(cluster, line, 1).concat().contains("--purge"), "{line}");
     }
