@@ -1,7 +1,9 @@
 //! Structured logs on standard error.
 
 use clap::ValueEnum;
-use tracing_subscriber::EnvFilter;
+use logging::Loggers;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
 
 /// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Default)]
@@ -15,14 +17,13 @@ pub(crate) enum LogFormat {
 
 /// Starts logging. `filter` has the syntax of `RUST_LOG` ("info", "broker=debug,info").
 pub(crate) fn start(format: LogFormat, filter: &str) {
-    let filter = EnvFilter::try_new(filter).unwrap_or_else(|_| EnvFilter::new("info"));
-    let builder = tracing_subscriber::fmt()
-        .with_env_filter(filter)
+    let subscriber = tracing_subscriber::registry().with(Loggers::new(filter));
+    let lines = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
         .with_ansi(false);
     match format {
-        LogFormat::Text => builder.init(),
-        LogFormat::Json => builder.json().init(),
+        LogFormat::Text => subscriber.with(lines).init(),
+        LogFormat::Json => subscriber.with(lines.json()).init(),
     }
 }
 

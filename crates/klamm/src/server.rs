@@ -23,14 +23,6 @@ use crate::settings::{Settings, SettingsSource};
 use crate::strimzi::{self, AgentPorts};
 use crate::systemd::report_start;
 
-/// The default log filter. It silences libraries whose warnings an operator can't act on.
-///
-/// The Raft library warns of each lost heartbeat, and reports an orderly stop as an error. The network libraries warn
-/// of each stream that an unresponsive peer left open. Klamm has its own log lines for unresponsive voters and peers,
-/// and for the reason why the process exits. The bucket's library logs each retry.
-const DEFAULT_LOG: &str =
-    "info,openraft=off,h2=error,hyper_util=error,tonic=error,tower=error,sled=error,object_store=off";
-
 /// The maximum number of threads in tokio's blocking pool. Each kind of disk work has a much lower limit for each log
 /// directory, so a node comes near this one only with dozens of busy disks.
 const THREADS_MAX: usize = 4_096;
@@ -60,8 +52,8 @@ pub(crate) struct ServerArguments {
     /// Format of the log lines.
     #[arg(long, value_enum, default_value_t)]
     log_format: LogFormat,
-    /// Filter for log messages, in the syntax of RUST_LOG.
-    #[arg(long, env = "RUST_LOG", default_value = DEFAULT_LOG)]
+    /// Filter for log messages, in the syntax of RUST_LOG. A library logs its debug lines only if the filter names it.
+    #[arg(long, env = "RUST_LOG", default_value = "info")]
     log: String,
     /// For kafka-server-start: as in Kafka, don't read configuration from KAFKA_* variables or CLUSTER_ID.
     #[arg(long, hide = true)]
@@ -243,44 +235,10 @@ impl StopSignals {
 
 #[cfg(test)]
 mod tests {
-    use std::io;
-    use std::sync::{Arc, Mutex};
-
     use rustix::process::{Signal, getpid, kill_process};
     use tokio::signal::unix::{SignalKind, signal};
 
     use super::*;
-
-    #[derive(Clone, Default)]
-    struct Lines(Arc<Mutex<Vec<u8>>>);
-
-    impl io::Write for Lines {
-        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().unwrap().write(bytes)
-        }
-
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
-    }
-
-    #[test]
-    fn warnings_of_the_node_are_logged_and_those_of_libraries_arent() {
-        let (lines, filter) = (Lines::default(), tracing_subscriber::EnvFilter::new(DEFAULT_LOG));
-        let writer = lines.clone();
-        let subscriber = tracing_subscriber::fmt()
-            .with_env_filter(filter)
-            .with_writer(move || writer.clone())
-            .finish();
-        tracing::subscriber::with_default(subscriber, || {
-            tracing::warn!(target: "h2::proto::streams::recv", "recv_reset");
-            tracing::warn!(target: "hyper_util::client", "closed");
-            tracing::warn!(target: "controller::session", "silent");
-        });
-        let text = String::from_utf8(lines.0.lock().unwrap().clone()).unwrap();
-        assert_eq!(text.lines().count(), 1, "{text}");
-        assert!(text.contains("silent"), "{text}");
-    }
 
     #[tokio::test]
     async fn only_ctrl_c_shortens_a_stop() {
