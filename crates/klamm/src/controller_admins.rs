@@ -61,6 +61,7 @@ impl ControllerAdmins {
             has_caught_up: AtomicBool::new(false),
         });
         sockets.runtime.spawn(Arc::clone(&admins).follow_metadata());
+        sockets.runtime.spawn(admins.clients.report_events());
         admins
     }
 

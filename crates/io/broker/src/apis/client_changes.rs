@@ -1,4 +1,5 @@
-//! Logs and reports the changes that a client makes without the controller: deleted records, groups and offsets.
+//! Logs and reports the changes that a client makes without the controller: deleted records, groups and offsets,
+//! and log levels.
 
 use client::SOFTWARE_NAME;
 use metadata::proto::{ClusterEvent, EventKind};
@@ -59,6 +60,12 @@ impl<'a> ClientChanges<'a> {
             let event = ClusterEvent::new(EventKind::Reset, format!("reset {subject}"));
             self.note("reset offsets", &subject, event.of_group(group).of_topic(topic));
         }
+    }
+
+    pub(super) fn changed_log_level(self, logger: &str, old: &str, new: &str) {
+        let subject = format!("{logger} on node {} from {old} to {new}", self.node.shared.local);
+        let event = ClusterEvent::new(EventKind::Config, format!("changed the log level of {subject}"));
+        self.note("changed a log level", &subject, event);
     }
 
     /// Logs the fields as strings, so that control characters from clients are escaped.

@@ -122,6 +122,27 @@ async fn a_client_with_alter_gets_the_controllers_of_its_listener() {
 }
 
 #[tokio::test]
+async fn log_levels_need_alter_configs_on_a_broker_and_cluster_action_on_a_controller() {
+    let loggers = AlterConfigsResource::default()
+        .with_resource_type(8)
+        .with_resource_name(text("1"));
+    let request = IncrementalAlterConfigsRequest::default()
+        .with_resources(vec![loggers])
+        .with_validate_only(true);
+    let denied = ErrorCode::ClusterAuthorizationFailed.code();
+    for (operation, expected) in [
+        (Operation::Alter, [denied, denied]),
+        (Operation::AlterConfigs, [0, denied]),
+        (Operation::ClusterAction, [denied, 0]),
+    ] {
+        let lone = LoneBroker::secured(&[]).await;
+        lone.allow(operation, Resource::CLUSTER).await;
+        let answers = [lone.ask(1, &request).await, ask_controller(&lone, 1, &request).await];
+        assert_eq!(answers.map(|it| it.responses[0].error_code), expected, "{operation:?}");
+    }
+}
+
+#[tokio::test]
 async fn the_settings_of_another_node_change_but_its_stores_can_only_be_deleted() {
     let mut lone = LoneBroker::secured(&[]).await;
     lone.log_in("root");

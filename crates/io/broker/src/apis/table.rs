@@ -158,7 +158,7 @@ static TABLE: &[ApiRow] = rows! {
     DeleteGroups => groups::delete_groups (Delete on Group),
     ElectLeaders => topics::elect_leaders (cluster Alter),
     IncrementalAlterConfigs => configs::incremental_alter_configs
-        (AlterConfigs on Topic, AlterConfigs on Group, AlterConfigs on Cluster) [both],
+        (AlterConfigs on Topic, AlterConfigs on Group, AlterConfigs on Cluster, ClusterAction on Cluster) [both],
     AlterPartitionReassignments => topics::alter_partition_reassignments (cluster Alter) [both],
     ListPartitionReassignments => topics::list_partition_reassignments (cluster Describe) [both],
     OffsetDelete => groups::offset_delete (Delete on Group, Read on Topic),

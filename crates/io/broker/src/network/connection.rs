@@ -390,10 +390,11 @@ impl Connection {
         remember_software(&self.client, header, body);
     }
 
-    fn observe(&self, &Started { api, started, .. }: &Started) {
-        if let Some(series) = self.series.iter().find(|series| series.api == api) {
-            series.times.observe(started.elapsed());
+    fn observe(&self, request: &Started) {
+        if let Some(series) = self.series.iter().find(|series| series.api == request.api) {
+            series.times.observe(request.started.elapsed());
         }
+        super::request_log::log_request(&self.client, self.client_id.as_deref(), request);
     }
 
     /// Writes a response. `holds_requests` says whether later requests keep memory meanwhile.

@@ -97,6 +97,11 @@ impl ControllerClients {
         self.settings.memory.limit.clone()
     }
 
+    /// Reports what clients change on this node itself, until the process ends.
+    pub fn report_events(&self) -> BoxFuture<'static, ()> {
+        replicas::report_events(Arc::clone(&self.node.shared), Arc::clone(&self.node.controllers)).boxed()
+    }
+
     /// Passes the member's current metadata to the handlers. Call it after each change, because responses wait for it.
     pub fn refresh(&self) {
         // The channel's lock orders concurrent calls, so the image never goes back.

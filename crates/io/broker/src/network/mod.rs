@@ -15,6 +15,7 @@ mod in_flight;
 mod incoming;
 mod listener;
 mod outgoing;
+mod request_log;
 mod shared_stream;
 mod socket_buffers;
 mod turns;

@@ -2,7 +2,7 @@
 //! accepts or refuses it.
 //!
 //! A broker first validates changes to its own configuration, because the controller doesn't know that broker's
-//! configuration file and current values.
+//! configuration file and current values. Log levels don't go to the controller at all.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use metadata::proto::{AlterConfigsItem, AlterConfigsRequest, ConfigOperation, Co
 use metadata::{ConfigMap, ConfigResource};
 use types::ErrorCode;
 
+use super::loggers::{self, BROKER_LOGGER};
 use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::{
     ApiError, DEFAULT_TIMEOUT_MS, Outcome, ask_controller, merge_outcomes, mismatched, outcome_of,
@@ -37,8 +38,16 @@ pub(crate) async fn alter(
     let mut seen = HashSet::new();
     let twice: HashSet<_> = items.iter().map(key).filter(|key| !seen.insert(key.clone())).collect();
     let (mut checked, mut resources) = (Vec::new(), Vec::new());
+    // One element for each item: the outcome, if this node has changed its log levels or refused to.
+    let mut own = Vec::new();
     for item in items {
-        let outcome = if twice.contains(&key(&item)) {
+        let is_twice = twice.contains(&key(&item));
+        if item.resource_type == i32::from(BROKER_LOGGER) && !item.replace_all && !is_twice {
+            own.push(Some(loggers::alter(node, request, &item, validate_only)));
+            continue;
+        }
+        own.push(None);
+        let outcome = if is_twice {
             Err(ApiError::new(
                 ErrorCode::InvalidRequest,
                 "Each resource must appear at most once.",
@@ -60,7 +69,8 @@ pub(crate) async fn alter(
             .run(move || security.reload_stores_at_once(&config, &image))
             .await;
     }
-    merge_outcomes(checked, decided)
+    let mut others = merge_outcomes(checked, decided).into_iter();
+    own.into_iter().filter_map(|it| it.or_else(|| others.next())).collect()
 }
 
 /// Checks the client's permission. A change to the broker configuration is also validated against this broker's current

@@ -18,6 +18,7 @@ use wire::messages::describe_configs_response::{
 };
 use wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 
+use super::loggers::{self, BROKER_LOGGER};
 use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, text};
@@ -108,6 +109,9 @@ fn describe(
 ) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
     let image = node.shared.image.load();
     let name = resource.resource_name.as_str();
+    if resource.resource_type == BROKER_LOGGER {
+        return loggers::describe(node, name);
+    }
     let kind = ConfigResourceType::try_from(i32::from(resource.resource_type)).ok();
     let wanted = kind
         .and_then(|kind| ConfigResource::from_wire(kind, name))

@@ -14,6 +14,7 @@ use wire::messages::list_config_resources_response::ConfigResource;
 use wire::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 use wire::protocol::StrBytes;
 
+use super::loggers::BROKER_LOGGER;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::listing::Listing;
@@ -22,8 +23,6 @@ use crate::context::{ApiRequest, BrokerContext};
 /// Kafka's code for the topic resource type.
 const TOPIC: i8 = ConfigResourceType::Topic as i8;
 const BROKER: i8 = ConfigResourceType::Broker as i8;
-/// The resource type for brokers' log levels, which the metadata doesn't store.
-const BROKER_LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = ConfigResourceType::ClientMetrics as i8;
 const GROUP: i8 = ConfigResourceType::Group as i8;
 const ALL: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];

@@ -1,4 +1,4 @@
-//! Configuration of topics, brokers, groups and client metrics, and client quotas.
+//! Configuration of topics, brokers, groups and client metrics, log levels, and client quotas.
 
 pub(super) mod alter_client_quotas;
 pub(super) mod alter_configs;
@@ -7,3 +7,4 @@ pub(super) mod describe_client_quotas;
 pub(super) mod describe_configs;
 pub(super) mod incremental_alter_configs;
 pub(super) mod list_config_resources;
+mod loggers;
