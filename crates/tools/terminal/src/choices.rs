@@ -37,6 +37,10 @@ impl Choice for ResourceType {
                 Self::Broker,
                 word("broker", "One broker, or all of them").alias("brokers"),
             ),
+            (
+                Self::BrokerLogger,
+                word("broker-logger", "The log levels of a node, until it restarts").alias("broker-loggers"),
+            ),
             (Self::Group, word("group", "A group of any type").alias("groups")),
             (
                 Self::ClientMetrics,

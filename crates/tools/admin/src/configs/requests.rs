@@ -209,7 +209,7 @@ pub async fn alter_configs(
     validate_only: bool,
 ) -> Result<()> {
     // As in Kafka's admin client, changes to one broker's configuration are sent to that broker. Changes to other
-    // resources can be sent to any broker. The active controller takes all of them.
+    // resources can be sent to any broker. The active controller takes all of them but log levels.
     for (resource, changes) in resources {
         let asked = AlterConfigsResource::default()
             .with_resource_type(resource.code())
@@ -218,7 +218,8 @@ pub async fn alter_configs(
         let request = IncrementalAlterConfigsRequest::default()
             .with_resources(vec![asked])
             .with_validate_only(validate_only);
-        let response = match resource.broker().filter(|_| !brokers.are_controllers()) {
+        let is_for_node = !brokers.are_controllers() || resource.code() == ResourceType::BrokerLogger.code();
+        let response = match resource.broker().filter(|_| is_for_node) {
             Some(broker) => brokers.call(broker, &request).await?,
             None => brokers.call_any(&request).await?,
         };

@@ -1,13 +1,14 @@
 //! Kafka's config resources: the topic, broker, group or client metrics subscription that a configuration belongs to.
 
-/// The type of a config resource. Kafka's type for broker loggers is left out, because it sets log4j levels and Klamm
-/// has no log4j.
+/// The type of a config resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ResourceType {
     /// A topic.
     Topic,
     /// One broker, or all of them.
     Broker,
+    /// The log levels of one running node (KIP-412).
+    BrokerLogger,
     /// A group of any type.
     Group,
     /// A subscription to client metrics (KIP-714).
@@ -20,9 +21,15 @@ impl ResourceType {
         match self {
             Self::Topic => 2,
             Self::Broker => 4,
+            Self::BrokerLogger => 8,
             Self::ClientMetrics => 16,
             Self::Group => 32,
         }
+    }
+
+    /// Whether a resource of this type is named by a node's id.
+    pub fn is_of_node(self) -> bool {
+        matches!(self, Self::Broker | Self::BrokerLogger)
     }
 
     /// The type's name in messages for the user.
@@ -30,6 +37,7 @@ impl ResourceType {
         match self {
             Self::Topic => "topic",
             Self::Broker => "broker",
+            Self::BrokerLogger => "broker-logger",
             Self::Group => "group",
             Self::ClientMetrics => "client-metrics",
         }
@@ -64,8 +72,7 @@ impl ConfigResource {
 
     /// For a broker resource, the broker that must get the request. Only that broker knows its own properties file.
     pub fn broker(&self) -> Option<i32> {
-        let is_broker = self.kind == ResourceType::Broker;
-        is_broker.then(|| self.name.parse().ok()).flatten()
+        self.kind.is_of_node().then(|| self.name.parse().ok()).flatten()
     }
 
     /// Describes the resource for error messages, as in `topic orders`.
@@ -83,6 +90,7 @@ impl ConfigResource {
             ResourceType::Topic => "DYNAMIC_TOPIC_CONFIG",
             ResourceType::Broker if self.name.is_empty() => "DYNAMIC_DEFAULT_BROKER_CONFIG",
             ResourceType::Broker => "DYNAMIC_BROKER_CONFIG",
+            ResourceType::BrokerLogger => "DYNAMIC_BROKER_LOGGER_CONFIG",
             ResourceType::Group => "DYNAMIC_GROUP_CONFIG",
             ResourceType::ClientMetrics => "DYNAMIC_CLIENT_METRICS_CONFIG",
         }

@@ -48,7 +48,7 @@ impl Subject {
         match (self.kind, &self.name, self.default) {
             (ResourceType::Broker, None, true) => Ok(Some(ConfigResource::new(self.kind, ""))),
             (kind, _, true) => bail!("a {} has no default; --default is only for brokers", kind.name()),
-            (ResourceType::Broker, Some(name), _) if name.parse::<i32>().is_err() => {
+            (kind, Some(name), _) if kind.is_of_node() && name.parse::<i32>().is_err() => {
                 bail!("a broker is named by its id, not {name:?}; see `klamm cluster describe`")
             }
             (kind, Some(name), false) if !name.is_empty() => Ok(Some(ConfigResource::new(kind, name.clone()))),

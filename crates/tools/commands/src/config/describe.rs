@@ -63,7 +63,7 @@ impl DescribeArgs {
 
 /// The names of all resources of a type. That includes groups that don't exist but still have configurations.
 async fn names(connection: &Connection, kind: ResourceType) -> Result<(Brokers, Vec<String>)> {
-    let (mut brokers, metadata) = if kind == ResourceType::Broker {
+    let (mut brokers, metadata) = if kind.is_of_node() {
         (Brokers::reach(connection).await?, MetadataResponse::default())
     } else {
         Brokers::of(connection).await?
@@ -76,6 +76,10 @@ async fn names(connection: &Connection, kind: ResourceType) -> Result<(Brokers, 
         ResourceType::Broker => {
             let mut names = vec![String::new()];
             names.extend(brokers.ids().iter().map(ToString::to_string));
+            return Ok((brokers, names));
+        }
+        ResourceType::BrokerLogger => {
+            let names = brokers.ids().iter().map(ToString::to_string).collect();
             return Ok((brokers, names));
         }
         ResourceType::Group => {

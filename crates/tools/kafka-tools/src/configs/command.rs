@@ -28,7 +28,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value(
         "entity-type",
         "type",
-        "topics, clients, users, brokers, ips, client-metrics or groups.",
+        "topics, clients, users, brokers, broker-loggers, ips, client-metrics or groups.",
     ),
     value("entity-name", "name", "The name of the entity."),
     flag("entity-default", "The defaults of clients, users, brokers or ips."),
@@ -43,7 +43,11 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     flag("user-defaults", "The defaults of all users."),
     value("broker", "broker", "The broker's id."),
     flag("broker-defaults", "The defaults of all brokers."),
-    value("broker-logger", "broker", "Not supported: klamm doesn't use log4j."),
+    value(
+        "broker-logger",
+        "broker",
+        "The id of the node whose log levels are meant.",
+    ),
     flag("ip-defaults", "The defaults of all IP addresses."),
     value("ip", "ip", "The IP address."),
     value("group", "group", "The group's id."),

@@ -6,13 +6,14 @@ use anyhow::{Result, bail};
 
 use crate::toolkit::options::Options;
 
-/// Kafka's entity types, without broker loggers, which belong to log4j.
+/// Kafka's entity types.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum EntityType {
     Topics,
     Clients,
     Users,
     Brokers,
+    BrokerLoggers,
     Ips,
     ClientMetrics,
     Groups,
@@ -20,11 +21,12 @@ pub(super) enum EntityType {
 
 /// The shorthand options that select an entity by name, such as `--topic NAME`. They are listed in the order in which
 /// Kafka's tool evaluates them.
-const BY_NAME: [(&str, EntityType); 7] = [
+const BY_NAME: [(&str, EntityType); 8] = [
     ("topic", EntityType::Topics),
     ("client", EntityType::Clients),
     ("user", EntityType::Users),
     ("broker", EntityType::Brokers),
+    ("broker-logger", EntityType::BrokerLoggers),
     ("ip", EntityType::Ips),
     ("client-metrics", EntityType::ClientMetrics),
     ("group", EntityType::Groups),
@@ -45,6 +47,7 @@ impl EntityType {
             Self::Clients => "clients",
             Self::Users => "users",
             Self::Brokers => "brokers",
+            Self::BrokerLoggers => "broker-loggers",
             Self::Ips => "ips",
             Self::ClientMetrics => "client-metrics",
             Self::Groups => "groups",
@@ -62,6 +65,7 @@ impl EntityType {
         match self {
             Self::Topics => Some(ResourceType::Topic),
             Self::Brokers => Some(ResourceType::Broker),
+            Self::BrokerLoggers => Some(ResourceType::BrokerLogger),
             Self::Groups => Some(ResourceType::Group),
             Self::ClientMetrics => Some(ResourceType::ClientMetrics),
             Self::Clients | Self::Users | Self::Ips => None,
@@ -85,10 +89,6 @@ pub(super) struct Entities {
 impl Entities {
     /// Parses and checks the options.
     pub(super) fn of(options: &Options) -> Result<Self> {
-        let wants_loggers = options.values("entity-type").any(|kind| kind == "broker-loggers");
-        if options.has("broker-logger") || wants_loggers {
-            bail!("broker-loggers is not supported by klamm, because klamm doesn't use log4j");
-        }
         let flagged = || BY_NAME.iter().chain(&BY_DEFAULT).filter(|(name, _)| options.has(name));
         let mut types = Vec::new();
         for name in options.values("entity-type") {
@@ -131,13 +131,14 @@ impl Entities {
             [EntityType::Users, EntityType::Clients] | [EntityType::Clients, EntityType::Users] => EntityType::Users,
             _ => bail!("Only 'users' and 'clients' entity types may be specified together"),
         };
-        if kind == EntityType::Brokers {
+        if kind.resource_type().is_some_and(ResourceType::is_of_node) {
             let wrong = self
                 .names
                 .iter()
                 .find(|name| !name.is_empty() && name.parse::<i32>().is_err());
             if let Some(name) = wrong {
-                bail!("The entity name for brokers must be a valid integer broker id, but it is: {name}");
+                let kind = kind.name();
+                bail!("The entity name for {kind} must be a valid integer broker id, but it is: {name}");
             }
         }
         if options.has("describe") && options.has("entity-default") && !kind.has_default() {
@@ -145,6 +146,9 @@ impl Entities {
                 "--entity-default must not be specified with --describe of {}",
                 kind.name()
             );
+        }
+        if options.has("describe") && kind == EntityType::BrokerLoggers && self.names.iter().all(String::is_empty) {
+            bail!("An entity name must be specified with --describe of broker-loggers");
         }
         if options.has("alter") {
             if kind.has_default() && self.names.is_empty() {
@@ -234,7 +238,11 @@ mod tests {
                 "--describe --entity-type topics --entity-default",
                 "must not be specified with --describe of topics",
             ),
-            ("--describe --broker-logger 1", "not supported"),
+            ("--describe --broker-logger b1", "must be a valid integer broker id"),
+            (
+                "--describe --entity-type broker-loggers",
+                "An entity name must be specified",
+            ),
         ] {
             let error = entities(line).unwrap_err().to_string();
             assert!(error.contains(part), "{line}: {error}");

@@ -1,4 +1,4 @@
-//! Configurations of topics, brokers, groups and client metrics, with DescribeConfigs and IncrementalAlterConfigs.
+//! Configurations of topics, brokers, loggers, groups and client metrics, with DescribeConfigs and IncrementalAlterConfigs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ pub(super) async fn describe(
     let singular = kind.singular();
     // A controller can describe a named resource, but can't list the others.
     let skips_list = connection.is_to_controllers() && name.is_some();
-    let (mut brokers, metadata) = if skips_list || resource_type == ResourceType::Broker {
+    let (mut brokers, metadata) = if skips_list || resource_type.is_of_node() {
         (Brokers::reach(connection).await?, MetadataResponse::default())
     } else {
         Brokers::of(connection).await?
@@ -34,7 +34,9 @@ pub(super) async fn describe(
     let known: Option<BTreeSet<String>> = match resource_type {
         _ if skips_list => None,
         ResourceType::Topic => Some(topics.map(|name| name.to_string()).collect()),
-        ResourceType::Broker => Some(brokers.ids().iter().map(ToString::to_string).collect()),
+        ResourceType::Broker | ResourceType::BrokerLogger => {
+            Some(brokers.ids().iter().map(ToString::to_string).collect())
+        }
         ResourceType::ClientMetrics | ResourceType::Group if all && name.is_some() => None,
         ResourceType::ClientMetrics | ResourceType::Group => configured(resource_type, &mut brokers).await?,
     };

@@ -17,6 +17,7 @@ mod idle_memory;
 mod image;
 mod kafka_tools;
 mod lag_causes;
+mod log_levels;
 pub(crate) mod metrics;
 mod pasted_commands;
 mod questions;
