@@ -8,6 +8,7 @@
 //! * `schemas`: the client of a schema registry, and records as JSON.
 //! * `internal_records`, `json_text`: the records of internal topics, as JSON with ordered fields.
 //! * `one_record`: writes one record without librdkafka. `key_places`: the partitions that have a key.
+//! * `fetch_window`: the Fetches that read a partition, also backward.
 //! * `dry_run`: what a change would do, by the cluster's own rules.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `share_consumer`: a member of a share group.
@@ -37,6 +38,7 @@ pub mod disconnect;
 pub mod dry_run;
 pub mod error_advice;
 pub mod explain;
+pub mod fetch_window;
 pub mod groups;
 pub mod internal_records;
 pub mod json_text;

@@ -192,7 +192,7 @@ impl Scan {
             .max(WAITING_ROWS_MIN);
         let window = if rules.is_search() { SEARCH_WINDOW } else { share as i64 };
         let prepare = |mut lane: Lane| {
-            lane.window = window;
+            lane.window.size = window;
             if let Some(position) = listing.origin.0.get(&lane.partition) {
                 lane.seek(rules.direction, *position);
             }
