@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
-    AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
-    LoginArgs, LogoutArgs, MirrorCommand, PointCommand, PolicyCommand, ProduceArgs, ProfileCommand, QuotaCommand,
-    SchemaCommand, TopArgs, TopicCommand, TransactionCommand, UserCommand,
+    AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GetArgs, GroupCommand, HealthcheckArgs,
+    LogCommand, LoginArgs, LogoutArgs, MirrorCommand, PointCommand, PolicyCommand, ProduceArgs, ProfileCommand,
+    QuotaCommand, SchemaCommand, TopArgs, TopicCommand, TransactionCommand, UserCommand,
 };
 use console::ConsoleArguments;
 use terminal::output::{report_error, write_bytes};
@@ -77,6 +77,8 @@ pub(crate) enum Command {
     Produce(Box<ProduceArgs>),
     /// Read records and print them.
     Consume(Box<ConsumeArgs>),
+    /// Print the latest value of a key. Exits with 3 if no record has the key, and with 4 if it was deleted.
+    Get(Box<GetArgs>),
     /// Serve the console of a cluster to the browser.
     Console(Box<ConsoleArguments>),
     /// Test a cluster: write and read records, optionally inject faults, and check that no acknowledged record is
@@ -146,6 +148,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Logout(args) => runtime()?.block_on(args.run()),
         Command::Produce(args) => args.run(&runtime()?),
         Command::Consume(args) => return args.run(&runtime()?),
+        Command::Get(args) => return runtime()?.block_on(args.run()),
         Command::Console(args) => {
             crate::logging::start_for_console();
             args.run()

@@ -35,7 +35,7 @@ pub use acl::AclCommand;
 pub use cluster::{ClusterCommand, Problem, cluster_problems};
 pub use completion::CompletionArgs;
 pub use config::ConfigCommand;
-pub use consume::ConsumeArgs;
+pub use consume::{ConsumeArgs, GetArgs};
 pub use group::GroupCommand;
 pub use healthcheck::{HealthcheckArgs, is_ready};
 pub use log::LogCommand;

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use admin::key_places::Record;
 use admin::record_json::RecordJson;
+use rdkafka::message::{Header, OwnedHeaders, OwnedMessage, Timestamp};
 use serde_json::Value;
 use terminal::clients::RawHeaders;
 
@@ -173,6 +175,25 @@ fn write_headers<M: RawHeaders>(record: &M, out: &mut Vec<u8>) {
         out.push(b'=');
         out.extend_from_slice(value.unwrap_or_default());
     }
+}
+
+/// The record in the form that the output formats take.
+pub(super) fn message_of(topic: &str, partition: i32, record: &Record) -> OwnedMessage {
+    let headers = record.headers.iter().fold(OwnedHeaders::new(), |headers, header| {
+        headers.insert(Header {
+            key: &String::from_utf8_lossy(&header.key),
+            value: header.value.as_deref(),
+        })
+    });
+    OwnedMessage::new(
+        record.value.as_deref().map(<[u8]>::to_vec),
+        record.key.as_deref().map(<[u8]>::to_vec),
+        topic.to_owned(),
+        Timestamp::CreateTime(record.timestamp.0),
+        partition,
+        record.offset.0,
+        Some(headers),
+    )
 }
 
 /// The record as one JSON object.

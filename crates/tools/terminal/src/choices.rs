@@ -1,6 +1,7 @@
 //! The words with which options name the values of `admin`'s enums, and their help.
 
 use admin::configs::ResourceType;
+use admin::key_places::Partitioner;
 use admin::mirrors::Further;
 use admin::partitions::ElectionType;
 use admin::usage::{By, Order};
@@ -46,6 +47,19 @@ impl Choice for ResourceType {
                 Self::ClientMetrics,
                 word("client-metrics", "A subscription to client metrics (KIP-714)"),
             ),
+        ]
+    }
+}
+
+impl Choice for Partitioner {
+    fn choices() -> Vec<(Self, PossibleValue)> {
+        vec![
+            (
+                Self::Murmur2,
+                word("murmur2", "Java, KafkaJS, franz-go and `klamm produce`"),
+            ),
+            (Self::Crc32, word("crc32", "librdkafka and its bindings")),
+            (Self::Fnv1a, word("fnv1a", "Sarama")),
         ]
     }
 }

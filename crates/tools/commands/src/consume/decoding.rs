@@ -21,15 +21,15 @@ const WARNINGS_MAX: usize = 10;
 
 #[derive(Debug, Args)]
 pub(super) struct Decoding {
-    /// Print and filter keys and values that have a schema as JSON; -o json adds keyDecoded and valueDecoded
+    /// Treat keys and values that have a schema as JSON; -o json adds keyDecoded and valueDecoded
     /// [default: on a terminal, and with --registry]
     #[arg(long)]
     decode: bool,
-    /// Print and filter the bytes, even on a terminal
+    /// Use the bytes, even on a terminal
     #[arg(long, conflicts_with = "decode")]
     raw: bool,
     #[command(flatten)]
-    registry: RegistryOption,
+    pub(super) registry: RegistryOption,
     #[arg(skip)]
     decoder: Option<Box<Decoder>>,
     #[arg(skip)]

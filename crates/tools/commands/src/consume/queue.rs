@@ -10,13 +10,13 @@ use admin::groups::{LATEST, TopicPartition, current_leaders, offsets_at, share_o
 use admin::share_consumer::{Ack, AckOutcome, AcquireMode, ShareConsumer, ShareOptions, ShareRecord};
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
-use rdkafka::message::{Header, OwnedHeaders, OwnedMessage, Timestamp};
 use terminal::clients::RecordOutput;
 use terminal::output::note;
 use terminal::program::is_output_closed;
 use terminal::stop_signal::StopSignal;
 
 use super::consume_command::ConsumeArgs;
+use crate::record_format::message_of;
 
 /// With `--exit-at-end`, the lag is checked after this time without a record.
 const IDLE: Duration = Duration::from_millis(200);
@@ -125,8 +125,8 @@ impl Queue<'_> {
             let (format, mut texts) = (args.record_format(), Vec::new());
             for record in records {
                 let (deliveries, mut bytes) = (Some(record.delivery_count), Vec::new());
-                args.append(&format, &message_of(record), deliveries, &mut bytes)
-                    .await?;
+                let message = message_of(&record.topic, record.partition, &record.record);
+                args.append(&format, &message, deliveries, &mut bytes).await?;
                 texts.push(bytes);
             }
             anyhow::Ok(tokio::task::spawn_blocking(move || output.print_each(&texts)).await?)
@@ -176,24 +176,4 @@ fn warn_of_failures(outcomes: &[AckOutcome]) -> usize {
         }
     }
     failed
-}
-
-/// The record in the form that the output formats take.
-fn message_of(shared: &ShareRecord) -> OwnedMessage {
-    let record = &shared.record;
-    let headers = record.headers.iter().fold(OwnedHeaders::new(), |headers, header| {
-        headers.insert(Header {
-            key: &String::from_utf8_lossy(&header.key),
-            value: header.value.as_deref(),
-        })
-    });
-    OwnedMessage::new(
-        record.value.as_deref().map(<[u8]>::to_vec),
-        record.key.as_deref().map(<[u8]>::to_vec),
-        shared.topic.to_string(),
-        Timestamp::CreateTime(record.timestamp.0),
-        shared.partition,
-        shared.offset(),
-        Some(headers),
-    )
 }

@@ -52,10 +52,12 @@ impl Encoding {
         );
         let registry = Registry::of(&self.registry.applied_to(connection)?);
         if let Some(choice) = &self.key_schema {
-            self.keys = Some(fetch(&registry, choice, &format!("{topic}-key"), self.key_message.as_deref()).await?);
+            self.keys =
+                Some(fetch_encoder(&registry, choice, &format!("{topic}-key"), self.key_message.as_deref()).await?);
         }
         if let Some(choice) = &self.schema {
-            self.values = Some(fetch(&registry, choice, &format!("{topic}-value"), self.message.as_deref()).await?);
+            self.values =
+                Some(fetch_encoder(&registry, choice, &format!("{topic}-value"), self.message.as_deref()).await?);
         } else {
             let subject = format!("{topic}-value");
             let unknown =
@@ -96,7 +98,13 @@ impl Encoding {
     }
 }
 
-async fn fetch(registry: &Registry, choice: &str, usual_subject: &str, message: Option<&str>) -> Result<Encoder> {
+/// The encoder for `SUBJECT[@VERSION]`, in which both parts are optional.
+pub(crate) async fn fetch_encoder(
+    registry: &Registry,
+    choice: &str,
+    usual_subject: &str,
+    message: Option<&str>,
+) -> Result<Encoder> {
     let (subject, version) = subject_and_version(choice);
     let subject = if subject.is_empty() { usual_subject } else { subject };
     let encoder = match Encoder::fetch(registry, subject, version).await {

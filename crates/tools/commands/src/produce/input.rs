@@ -197,7 +197,7 @@ fn take_bytes(object: &mut Map<String, Value>, name: &str) -> Result<Option<Opti
     }
 }
 
-fn from_hex(digits: &str) -> Option<Vec<u8>> {
+pub(crate) fn from_hex(digits: &str) -> Option<Vec<u8>> {
     let digit = |byte: Option<&u8>| char::from(*byte?).to_digit(16);
     let byte = |pair: &[u8]| u8::try_from(digit(pair.first())? * 16 + digit(pair.get(1))?).ok();
     digits.as_bytes().chunks(2).map(byte).collect()

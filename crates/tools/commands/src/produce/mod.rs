@@ -8,4 +8,6 @@ mod produce_command;
 mod tombstones;
 mod topic_rules;
 
+pub(crate) use encoding::fetch_encoder;
+pub(crate) use input::from_hex;
 pub use produce_command::ProduceArgs;

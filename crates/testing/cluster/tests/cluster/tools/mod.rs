@@ -12,6 +12,7 @@ mod dev_control;
 mod events;
 mod first_day;
 mod first_mistakes;
+mod get;
 mod group_undo;
 mod idle_memory;
 mod image;
