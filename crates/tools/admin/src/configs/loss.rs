@@ -7,10 +7,15 @@ const RETENTION_MS: &str = "retention.ms";
 const RETENTION_BYTES: &str = "retention.bytes";
 const CLEANUP_POLICY: &str = "cleanup.policy";
 const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+const TIERED: &str = "remote.storage.enable";
+const COMPACTION_LAG: &str = "min.compaction.lag.ms";
+const TOMBSTONE_RETENTION: &str = "delete.retention.ms";
+/// The keys whose value a broker may hide when it is the cluster's.
+const INHERITED_KEYS: [&str; 4] = [RETENTION_MS, RETENTION_BYTES, CLEANUP_POLICY, UNCLEAN_ELECTION];
 
 /// Whether a topic's or a broker's setting decides which records are kept.
 pub fn affects_records(key: &str) -> bool {
-    [RETENTION_MS, RETENTION_BYTES, CLEANUP_POLICY, UNCLEAN_ELECTION].contains(&topic_key(key))
+    INHERITED_KEYS.contains(&topic_key(key)) || [TIERED, COMPACTION_LAG, TOMBSTONE_RETENTION].contains(&key)
 }
 
 fn topic_key(key: &str) -> &str {
@@ -44,7 +49,7 @@ pub fn loss(entries: &[ConfigEntry], changes: &[ConfigChange], own_source: &str)
     if deletes
         && changes
             .iter()
-            .any(|it| affects_records(&it.key) && then(topic_key(&it.key)).is_none())
+            .any(|it| INHERITED_KEYS.contains(&topic_key(&it.key)) && then(topic_key(&it.key)).is_none())
     {
         losses.push("The broker doesn't tell the cluster's value. It may delete records.".to_owned());
     }
@@ -72,6 +77,18 @@ pub fn loss(entries: &[ConfigEntry], changes: &[ConfigChange], own_source: &str)
             "Only whole segments are deleted, so such records can stay much longer. See segment.ms and segment.bytes."
                 .to_owned(),
         );
+    }
+    let compacts = has(then(CLEANUP_POLICY), "compact") != Some(false);
+    for (key, records) in [
+        (COMPACTION_LAG, "overwritten records"),
+        (TOMBSTONE_RETENTION, "tombstones"),
+    ] {
+        if compacts && limit(now(key)).is_some_and(|before| limit(then(key)).unwrap_or(0) < before) {
+            losses.push(format!("From now on, compaction may delete {records} sooner."));
+        }
+    }
+    if has(now(TIERED), "true") == Some(true) && has(then(TIERED), "true") != Some(true) {
+        losses.push("The records that are only in tiered storage are deleted.".to_owned());
     }
     if begins(UNCLEAN_ELECTION, "true") {
         losses.push("A replica that is out of sync may become the leader. Records are lost then.".to_owned());
@@ -127,11 +144,19 @@ mod tests {
             ("compact,delete", CLEANUP_POLICY, Some("delete"), ""),
             ("delete", UNCLEAN_ELECTION, Some("TRUE"), "out of sync"),
             ("delete", "segment.ms", None, ""),
+            ("delete", TIERED, None, "only in tiered storage"),
+            ("compact", COMPACTION_LAG, None, "overwritten records sooner"),
+            ("compact", COMPACTION_LAG, Some("9"), ""),
+            ("compact", TOMBSTONE_RETENTION, Some("1"), "tombstones sooner"),
+            ("delete", TOMBSTONE_RETENTION, Some("1"), ""),
         ] {
             let entries = [
                 entry(CLEANUP_POLICY, policy),
                 entry(RETENTION_MS, "3600000"),
                 entry(RETENTION_BYTES, "-1"),
+                entry(TIERED, "true"),
+                entry(COMPACTION_LAG, "5"),
+                entry(TOMBSTONE_RETENTION, "5"),
             ];
             let change = after.map_or_else(|| ConfigChange::delete(key), |value| ConfigChange::set(key, value));
             let warning = loss(&entries, &[change], OWN).unwrap_or_default();
