@@ -23,6 +23,14 @@ pub struct PolicyViolation {
     rules: String,
 }
 
+impl PolicyViolation {
+    /// The topic that would break the policy.
+    #[must_use]
+    pub fn topic(&self) -> &str {
+        &self.topic
+    }
+}
+
 impl From<PolicyViolation> for ApiError {
     fn from(violation: PolicyViolation) -> Self {
         Self::new(ErrorCode::PolicyViolation, violation)
@@ -115,6 +123,38 @@ impl<'a> PolicyCheck<'a> {
         self.defaults = defaults;
         Ok(())
     }
+}
+
+/// A topic before and after changes that a client plans.
+#[derive(Debug, Clone, Copy)]
+pub struct PlannedTopic<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// `None` for a new topic.
+    pub before: Option<Shape<'a>>,
+    /// The same as `before` if it doesn't change.
+    pub after: Shape<'a>,
+}
+
+/// The planned changes that a policy would refuse. The policy needn't be stored. `topics` also has those that don't change.
+#[must_use]
+pub fn violations(policy: &Policy, topics: &[PlannedTopic<'_>], defaults: &BrokerDefaults) -> Vec<PolicyViolation> {
+    let (defaults, covered) = (std::slice::from_ref(defaults), || {
+        topics.iter().filter(|it| policy.covers(it.name))
+    });
+    let total = covered().map(|it| it.after.partitions).sum();
+    let together = policy.max_total_partitions.and_then(|most| total_breach(most, total));
+    let check = |&PlannedTopic { name, before, after }: &PlannedTopic<'_>| {
+        let grows = after.partitions > before.map_or(0, |it| it.partitions);
+        let alone = compare(policy, name, before.map(|it| (it, defaults)), (after, defaults)).err();
+        alone.or_else(|| {
+            together
+                .clone()
+                .filter(|_| grows)
+                .map(|rules| violation(policy, name, rules))
+        })
+    };
+    covered().filter_map(check).collect()
 }
 
 /// What the topics of each policy use, and which rules they break. The policies needn't be stored.

@@ -10,6 +10,6 @@ mod sizes;
 mod words;
 
 pub(crate) use check::PolicyCheck;
-pub use check::{PolicyViolation, statuses};
-pub(crate) use rules::Shape;
+pub use check::{PlannedTopic, PolicyViolation, statuses, violations};
+pub use rules::Shape;
 pub use sizes::{PolicySizes, limited_topics};

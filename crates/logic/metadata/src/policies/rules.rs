@@ -10,12 +10,13 @@ use crate::proto::Policy;
 
 /// What the rules look at in a topic.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Shape<'a> {
-    pub(crate) partitions: usize,
+pub struct Shape<'a> {
+    /// The number of partitions.
+    pub partitions: usize,
     /// The fewest replicas of a partition, once its reassignment has ended.
-    pub(crate) replicas: usize,
+    pub replicas: usize,
     /// The topic's own settings.
-    pub(crate) configs: &'a ConfigMap,
+    pub configs: &'a ConfigMap,
 }
 
 /// How a topic breaks one rule.
