@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
-    AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GetArgs, GroupCommand, HealthcheckArgs,
-    LogCommand, LoginArgs, LogoutArgs, MirrorCommand, PointCommand, PolicyCommand, ProduceArgs, ProfileCommand,
-    QuotaCommand, SchemaCommand, TopArgs, TopicCommand, TransactionCommand, UserCommand,
+    AclCommand, ApplyArgs, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, ExportArgs, GetArgs,
+    GroupCommand, HealthcheckArgs, LogCommand, LoginArgs, LogoutArgs, MirrorCommand, PointCommand, PolicyCommand,
+    ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand, TopArgs, TopicCommand, TransactionCommand, UserCommand,
 };
 use console::ConsoleArguments;
 use terminal::output::{report_error, write_bytes};
@@ -34,6 +34,10 @@ pub(crate) enum Command {
     /// Show and change the settings of a running cluster.
     #[command(subcommand)]
     Config(ConfigCommand),
+    /// Print topics, ACLs, groups of users, quotas and policies as YAML.
+    Export(Box<ExportArgs>),
+    /// Make the cluster match YAML files: show the difference, ask, and apply it.
+    Apply(Box<ApplyArgs>),
     /// Describe and balance the cluster, move partitions, decommission or replace a broker.
     #[command(subcommand)]
     Cluster(ClusterCommand),
@@ -131,6 +135,8 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Group(command) => command.run(&runtime()?),
         Command::Schema(command) => command.run(&runtime()?),
         Command::Config(command) => command.run(&runtime()?),
+        Command::Export(args) => runtime()?.block_on(args.run()),
+        Command::Apply(args) => return runtime()?.block_on(args.run()),
         Command::Cluster(command) => command.run(&runtime()?),
         Command::Quorum(command) => command.run(&runtime()?),
         Command::Log(command) => command.run(&runtime()?),

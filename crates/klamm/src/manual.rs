@@ -225,6 +225,7 @@ fn the_generated_pages_are_current() {
     for (name, page) in [
         ("configuration.md", configuration()),
         ("metrics.md", metrics()),
+        ("topics-as-code.schema.json", commands::json_schema_of_files()),
         ("commands.md", crate::commands_page::page()),
     ] {
         let path = docs.join(name);

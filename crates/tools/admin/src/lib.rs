@@ -9,6 +9,7 @@
 //! * `internal_records`, `json_text`: the records of internal topics, as JSON with ordered fields.
 //! * `one_record`: writes one record without librdkafka. `key_places`: the partitions that have a key.
 //! * `fetch_window`: the Fetches that read a partition, also backward.
+//! * `as_code`: exports a cluster, and makes it match files.
 //! * `dry_run`: what a change would do, by the cluster's own rules.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `share_consumer`: a member of a share group.
@@ -23,6 +24,7 @@
 pub mod acls;
 pub mod advice;
 mod ambient;
+pub mod as_code;
 pub mod balance;
 pub mod bootstrap_servers;
 pub mod brokers;

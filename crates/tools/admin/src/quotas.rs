@@ -82,6 +82,14 @@ pub async fn alter_quotas(
     entity: &[(&str, Option<&str>)],
     changes: &[(&str, Option<f64>)],
 ) -> Result<()> {
+    let request = AlterClientQuotasRequest::default().with_entries(vec![quota_entry(entity, changes)]);
+    for result in cluster.call(&request).await?.entries {
+        accepted("changing quotas", result.error_code, result.error_message.as_deref())?;
+    }
+    Ok(())
+}
+
+pub(crate) fn quota_entry(entity: &[(&str, Option<&str>)], changes: &[(&str, Option<f64>)]) -> EntryData {
     let entity = entity.iter().map(|(kind, name)| {
         EntityData::default()
             .with_entity_type(str_bytes(kind))
@@ -93,12 +101,7 @@ pub async fn alter_quotas(
             .with_value(value.unwrap_or_default())
             .with_remove(value.is_none())
     });
-    let entry = EntryData::default()
+    EntryData::default()
         .with_entity(entity.collect())
-        .with_ops(ops.collect());
-    let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
-    for result in cluster.call(&request).await?.entries {
-        accepted("changing quotas", result.error_code, result.error_message.as_deref())?;
-    }
-    Ok(())
+        .with_ops(ops.collect())
 }

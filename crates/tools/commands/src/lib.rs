@@ -6,6 +6,7 @@
 //! top-level commands.
 
 mod acl;
+mod as_code;
 mod cluster;
 mod completion;
 mod config;
@@ -32,10 +33,12 @@ mod transaction;
 mod user;
 
 pub use acl::AclCommand;
+pub use as_code::{ApplyArgs, ExportArgs};
 pub use cluster::{ClusterCommand, Problem, cluster_problems};
 pub use completion::CompletionArgs;
 pub use config::ConfigCommand;
 pub use consume::{ConsumeArgs, GetArgs};
+pub use desired::json_schema as json_schema_of_files;
 pub use group::GroupCommand;
 pub use healthcheck::{HealthcheckArgs, is_ready};
 pub use log::LogCommand;

@@ -50,14 +50,19 @@ pub async fn change_groups(
 
 /// All users that have groups, sorted by name.
 pub async fn list_groups(cluster: &mut Cluster) -> Result<Vec<UserGroups>> {
+    known_groups(cluster).await?.context(UNKNOWN_CALL)
+}
+
+/// The same, or `None` if the broker doesn't know groups.
+pub(crate) async fn known_groups(cluster: &mut Cluster) -> Result<Option<Vec<UserGroups>>> {
     let (mut call, mut users) = (UserGroupsCall::default(), Vec::new());
     loop {
-        let reply = ask(cluster, "listing the groups of users", &call)
-            .await?
-            .context(UNKNOWN_CALL)?;
+        let Some(reply) = ask(cluster, "listing the groups of users", &call).await? else {
+            return Ok(None);
+        };
         users.extend(reply.users);
         if reply.next_user <= call.first_user {
-            return Ok(users);
+            return Ok(Some(users));
         }
         call.first_user = reply.next_user;
     }

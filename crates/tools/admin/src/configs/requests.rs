@@ -194,7 +194,7 @@ impl ConfigChange {
         }
     }
 
-    fn on_the_wire(&self) -> AlterableConfig {
+    pub(crate) fn on_the_wire(&self) -> AlterableConfig {
         AlterableConfig::default()
             .with_name(str_bytes(&self.key))
             .with_config_operation(self.operation as i8)

@@ -24,7 +24,7 @@ use crate::partitions::Reassignment;
 const PAGE_PARTITIONS: i32 = 2000;
 
 /// The `config_source` value in DescribeConfigs for a configuration that is set on the topic itself.
-const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+pub(crate) const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
 /// The description of a topic, with its partitions and its own configurations.
 #[derive(Debug, PartialEq, Eq, Serialize)]
