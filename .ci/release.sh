@@ -236,6 +236,7 @@ section_clients() {
   install_node_clients
   use_shipped_binary
   step 'all clients' bash tests/compat/run.sh
+  step 'topics as code on Apache Kafka' bash tests/apply/run.sh
   install_kerberos_clients
   step Kerberos bash tests/kerberos/run.sh
 }

@@ -1,5 +1,6 @@
 //! The commands and metrics for operators and developers.
 
+mod as_code;
 mod balance_commands;
 mod bench;
 mod bootstrap_controller;

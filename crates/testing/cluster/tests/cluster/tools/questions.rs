@@ -9,7 +9,7 @@ use rustix::fs::{Mode, OFlags, open};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 
 /// Runs a command on a terminal. Its question waits for `meanwhile`, and is then answered with yes.
-fn confirm_after(cluster: &Cluster, arguments: &[&str], meanwhile: impl FnOnce()) -> ExitStatus {
+pub(super) fn confirm_after(cluster: &Cluster, arguments: &[&str], meanwhile: impl FnOnce()) -> ExitStatus {
     let mut operator = File::from(openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap());
     grantpt(&operator).unwrap();
     unlockpt(&operator).unwrap();
