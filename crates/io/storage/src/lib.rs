@@ -34,7 +34,7 @@ mod segment;
 mod suspect_segments;
 pub mod testing;
 
-pub use self::journal::{Journal, JournalLink, LogTail};
+pub use self::journal::{Erasure, Journal, JournalLink, LogTail};
 pub use atomic_file::{create_dir_durably, read_file, read_text, write_file_atomically};
 pub use backlog::{Backlog, InFlight};
 pub use descriptors::{waiting_for_descriptors, with_file_budget};

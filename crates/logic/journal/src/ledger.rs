@@ -10,8 +10,10 @@ use types::{Offset, TopicIdPartition};
 use crate::group::Sequence;
 use crate::head::Head;
 
-/// A file is checkpointed at this age, and an unused file is removed after as long. That is five minutes.
+/// A file is reused for this long after its creation, and each use is checkpointed after as long. That is five minutes.
 const ROUNDS_MAX: u64 = 60;
+/// The journal holds no record for much longer than this, because a file that is reused still has the rest of its old groups.
+pub const HOLDS_MS: i64 = 600_000;
 /// The least distance between two erasures, each of which syncs all logs. Deleted topics are gone within a minute (UNDO-3).
 const ROUNDS_BETWEEN_ERASURES: u64 = 8;
 
@@ -55,6 +57,10 @@ impl Limits {
 /// The number in a file's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct FileNumber(pub u64);
+
+/// A request to remove all files, by which its end is recognised.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub struct Erasure(u64);
 
 /// Where a group is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,6 +107,7 @@ struct LiveFile {
     /// Where the next group goes. `None` once the file takes no more.
     position: Option<u64>,
     round: u64,
+    created_in_round: u64,
     fate: Fate,
     /// The logs that need the file.
     held: BTreeMap<TopicIdPartition, Held>,
@@ -111,7 +118,8 @@ struct LiveFile {
 #[derive(Debug)]
 struct FreeFile {
     number: FileNumber,
-    removed_in_round: u64,
+    created_in_round: u64,
+    is_erased: bool,
 }
 
 /// The state of one journal.
@@ -128,6 +136,9 @@ pub struct Ledger {
     round: u64,
     must_erase: bool,
     erases_from_round: u64,
+    /// The last erasure that has begun, and the first file that it spares.
+    erasure: Erasure,
+    erased_below: FileNumber,
 }
 
 impl Ledger {
@@ -145,21 +156,24 @@ impl Ledger {
             round: 0,
             must_erase: false,
             erases_from_round: 0,
+            erasure: Erasure::default(),
+            erased_below: FileNumber(0),
         }
     }
 
     /// Adds a file of an earlier process, whose entries follow with [`Self::hold`]. The files come in the order of their groups.
     pub fn add_found(&mut self, number: FileNumber, groups: Range<Sequence>, fate: Fate) {
         self.next_sequence = self.next_sequence.max(groups.end.next_run());
-        self.add(number, groups.start, None, fate);
+        self.add(number, self.round, groups.start, None, fate);
     }
 
-    fn add(&mut self, number: FileNumber, first: Sequence, position: Option<u64>, fate: Fate) {
+    fn add(&mut self, number: FileNumber, created_in_round: u64, first: Sequence, position: Option<u64>, fate: Fate) {
         self.live.push_back(LiveFile {
             number,
             first,
             position,
             round: self.round,
+            created_in_round,
             fate,
             held: BTreeMap::new(),
             checkpointed: BTreeSet::new(),
@@ -176,10 +190,11 @@ impl Ledger {
             if self.live.len() >= self.limits.files {
                 return None;
             }
-            let free = self.free.pop_if(|free| free.removed_in_round > self.round);
-            let number = free.map_or(self.next_file, |free| free.number);
+            let usable = self.free.iter().rposition(|free| free.is_usable(self.round));
+            let free = usable.map(|at| self.free.remove(at));
+            let (number, created) = free.map_or((self.next_file, self.round), |it| (it.number, it.created_in_round));
             self.next_file = self.next_file.max(FileNumber(number.0 + 1));
-            self.add(number, self.next_sequence, Some(0), Fate::Reused);
+            self.add(number, created, self.next_sequence, Some(0), Fate::Reused);
         }
         let (last, sequence) = (self.live.back_mut()?, self.next_sequence);
         let position = last.position.replace(last.position? + bytes)?;
@@ -248,16 +263,26 @@ impl Ledger {
         files.map(keep).collect()
     }
 
-    /// Asks for the removal of all present files, because they may have records of a deleted topic.
-    pub fn erase(&mut self) {
+    /// Asks for the removal of all present files, because they may have records that their logs have removed.
+    pub fn erase(&mut self) -> Erasure {
         self.must_erase = true;
+        Erasure(self.erasure.0 + 1)
+    }
+
+    /// Whether all files from before that request have left the ledger.
+    #[must_use]
+    pub fn has_erased(&self, erasure: Erasure) -> bool {
+        let live = self.live.iter().map(|file| file.number);
+        let mut numbers = live.chain(self.free.iter().map(|free| free.number));
+        erasure <= self.erasure && numbers.all(|number| number >= self.erased_below)
     }
 
     /// Gives up all files, which the next checkpoint frees.
     pub fn erase_now(&mut self) {
         (self.must_erase, self.erases_from_round) = (false, self.round + ROUNDS_BETWEEN_ERASURES);
         self.live.iter_mut().for_each(LiveFile::give_up);
-        self.free.iter_mut().for_each(|free| free.removed_in_round = 0);
+        self.free.iter_mut().for_each(|free| free.is_erased = true);
+        (self.erasure, self.erased_below) = (Erasure(self.erasure.0 + 1), self.next_file);
     }
 
     /// Whether half of the files are in use, so that a checkpoint is due.
@@ -321,16 +346,17 @@ impl Ledger {
     pub fn free(&mut self, count: usize, first: Sequence) -> Vec<(FileNumber, Fate)> {
         self.head.fences.retain(|_, fence| *fence > first);
         let mut leaving = Vec::new();
-        for LiveFile { number, fate, .. } in self.live.drain(..count) {
-            match fate {
+        for file in self.live.drain(..count) {
+            match file.fate {
                 Fate::Reused => self.free.push(FreeFile {
-                    number,
-                    removed_in_round: self.round + ROUNDS_MAX,
+                    number: file.number,
+                    created_in_round: file.created_in_round,
+                    is_erased: false,
                 }),
-                Fate::Removed | Fate::Kept => leaving.push((number, fate)),
+                Fate::Removed | Fate::Kept => leaving.push((file.number, file.fate)),
             }
         }
-        let unused = self.free.extract_if(.., |free| free.removed_in_round <= self.round);
+        let unused = self.free.extract_if(.., |free| !free.is_usable(self.round));
         leaving.extend(unused.map(|free| (free.number, Fate::Removed)));
         leaving
     }
@@ -339,6 +365,12 @@ impl Ledger {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.live.is_empty()
+    }
+}
+
+impl FreeFile {
+    fn is_usable(&self, round: u64) -> bool {
+        !self.is_erased && round < self.created_in_round + ROUNDS_MAX
     }
 }
 

@@ -74,9 +74,8 @@ fn an_idle_journal_and_an_erased_one_lose_all_their_files() {
         let (mut ledger, mut removed) = (ledger(), Vec::new());
         write(&mut ledger, 0, 0, FILE_BYTES).unwrap();
         write(&mut ledger, 1, 0, 1).unwrap();
-        if is_erased {
-            ledger.erase();
-        }
+        let erasure = is_erased.then(|| ledger.erase());
+        assert!(erasure.is_none_or(|it| !ledger.has_erased(it)));
         for _ in 0..rounds {
             for log in ledger.begin_round().into_iter().chain([log(0)]) {
                 ledger.on_synced(log, Offset(1));
@@ -84,7 +83,21 @@ fn an_idle_journal_and_an_erased_one_lose_all_their_files() {
             removed.extend(free(&mut ledger));
         }
         assert!(ledger.is_empty() && ledger.free.is_empty() && removed.len() == 2);
+        assert!(erasure.is_none_or(|it| ledger.has_erased(it)));
     }
+}
+
+#[test]
+fn a_busy_journal_does_not_reuse_a_file_for_ever() {
+    let (mut ledger, mut removed) = (ledger(), Vec::new());
+    for _ in 0..2 * ROUNDS_MAX {
+        write(&mut ledger, 0, 0, FILE_BYTES).unwrap();
+        ledger.begin_round();
+        ledger.on_synced(log(0), Offset(1));
+        removed.extend(free(&mut ledger));
+    }
+    assert!(removed.contains(&(FileNumber(0), Fate::Removed)));
+    assert!(removed.len() <= 4, "most groups go to a reused file");
 }
 
 #[test]

@@ -25,5 +25,5 @@ mod tail;
 
 pub use group::{BLOCK_BYTES, Entry, Group, Salt, Sequence, groups};
 pub use head::Head;
-pub use ledger::{Fate, FileNumber, Held, Ledger, Limits, Place};
+pub use ledger::{Erasure, Fate, FileNumber, HOLDS_MS, Held, Ledger, Limits, Place};
 pub use tail::{Tail, Taken};

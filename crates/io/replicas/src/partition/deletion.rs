@@ -322,6 +322,9 @@ impl Partition {
             };
             let retired = retired.inspect_err(|error| self.report_fault(error))?;
             let moved = state.log.log_start_offset() > before;
+            if let Some(retention_ms) = state.settings.log.retention().ms.filter(|_| moved) {
+                state.log.erase_journal_within(retention_ms);
+            }
             let marks = if moved { state.followers() } else { Vec::new() };
             self.checkpoint_log_start(&state);
             self.share_log_start(&state);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use journal::{Fate, FileNumber};
+use journal::{Erasure, Fate, FileNumber};
 use types::TopicIdPartition;
 
 use super::Journal;
@@ -65,9 +65,15 @@ impl Journal {
         ignore_not_found(done).during("remove", &path)
     }
 
-    /// Makes the next rounds remove all present files, because they may have records of a deleted topic.
-    pub fn erase(&self) {
-        self.ledger.lock().erase();
+    /// Makes the next rounds remove all present files, because they may have records that their logs have removed.
+    pub fn erase(&self) -> Erasure {
+        self.ledger.lock().erase()
+    }
+
+    /// Whether the files from before that call of [`Self::erase`] are gone, except for damaged ones.
+    #[must_use]
+    pub fn has_erased(&self, erasure: Erasure) -> bool {
+        self.ledger.lock().has_erased(erasure)
     }
 
     /// Removes the journal after the logs were closed, so that Kafka's files are whole. Entries of unclosed logs stay.

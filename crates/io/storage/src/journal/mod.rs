@@ -12,5 +12,6 @@ mod log_tail;
 mod reading;
 mod state;
 
+pub use journal::Erasure;
 pub use log_tail::{JournalLink, LogTail};
 pub use state::Journal;

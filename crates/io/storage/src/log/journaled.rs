@@ -34,6 +34,13 @@ impl Log {
         self.log_tail().on_synced(self.recovery_point());
     }
 
+    /// Makes the journal drop its copies of removed records, if it could otherwise hold them beyond `deadline_ms` after their write.
+    pub fn erase_journal_within(&self, deadline_ms: i64) {
+        if let Some(link) = self.log_tail().link.get().filter(|_| deadline_ms < journal::HOLDS_MS) {
+            link.journal.erase();
+        }
+    }
+
     /// Starts the tail anew, after the log was opened, truncated or moved. The log is durable below `durable_end`.
     pub(super) fn restart_tail(&self, durable_end: Offset) {
         let durable_end = durable_end.min(self.log_end_offset).max(self.recovery_point());
