@@ -38,6 +38,8 @@ pub(crate) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 /// The file with the log's removal horizon (HORIZON-1).
 pub(crate) const REMOVAL_HORIZON: &str = "klamm.horizon";
+/// The file with the earliest delete horizon of the log's tombstones and markers (EXPIRY-1).
+pub(crate) const TOMBSTONE_EXPIRY: &str = "klamm.expiry";
 /// The file with the offset below which the log has deleted its segments (MISSING-1).
 pub(crate) const DELETED_BELOW: &str = "klamm.start";
 /// The file with the offset below which records were lost, and not deleted (MISSING-2).

@@ -131,6 +131,12 @@ impl LogConfig {
         }
     }
 
+    /// `max.compaction.lag.ms`, if the log is compacted and has that limit.
+    #[must_use]
+    pub fn compaction_deadline_ms(&self) -> Option<i64> {
+        Some(self.compaction.as_ref()?.max_lag_ms).filter(|lag| *lag != i64::MAX)
+    }
+
     /// Whether records are acknowledged only after they are synced. That is true only with `flush.messages=1`. With any
     /// other value, records are acknowledged before the sync, as in Kafka.
     #[must_use]

@@ -270,6 +270,14 @@ impl ActiveSegment {
         }
     }
 
+    /// About when the first batch was written. A restart forgets that time, and producers may give any timestamp. The old
+    /// timestamps of an import must not make the segment overdue as soon as it has a batch.
+    pub(crate) fn first_append(&self) -> TimestampMs {
+        let first = self.rolling_timestamp.unwrap_or(self.created);
+        let span = self.max_timestamp.map_or(0, |(newest, _)| newest.since(first));
+        self.last_append.plus_ms(-span).min(first.max(self.created))
+    }
+
     /// Like [`Self::index_batch`], and writes the index entries that are due.
     pub(crate) fn note_batch(
         &mut self,

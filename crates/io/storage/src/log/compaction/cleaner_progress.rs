@@ -5,7 +5,7 @@
 //! ^ log start                 ^ first dirty offset       ^ log end
 //! ```
 
-use types::Offset;
+use types::{Offset, TimestampMs};
 
 use super::removal_horizon::RemovalHorizon;
 
@@ -20,6 +20,8 @@ pub(crate) struct CleanerProgress {
     /// look-up, use it to detect a compaction.
     installed: u64,
     pub(in crate::log) horizon: RemovalHorizon,
+    /// See `tombstone_expiry`. `None` until the file is read or written.
+    pub(super) expiry: Option<TimestampMs>,
 }
 
 impl CleanerProgress {
@@ -29,6 +31,7 @@ impl CleanerProgress {
             names_version: 0,
             installed: 0,
             horizon: RemovalHorizon::none(),
+            expiry: None,
         }
     }
 

@@ -74,6 +74,8 @@ pub struct Cleaning {
     pub(crate) output_bytes_max: u64,
     /// Whether the pass ends early, because the key map is full.
     pub is_partial: bool,
+    /// The earliest delete horizon that a later pass has to act on.
+    pub(crate) expiry: TimestampMs,
     pub(crate) stage: Stage,
 }
 
@@ -384,6 +386,12 @@ impl Cleaning {
                 Batch::parse(&bytes)?
             }
         };
+        // A batch keeps its horizon after it has lost its tombstones.
+        if let Some(horizon) = kept.header.delete_horizon()
+            && !self.pass.removes_tombstones(header)
+        {
+            self.expiry = self.expiry.min(horizon);
+        }
         writing.unwritten.extend_from_slice(&kept.bytes);
         writing.output.note_batch(self.files.fs(), &self.config, &kept.header)?;
         if writing.unwritten.len() >= WRITE_BYTES {

@@ -8,9 +8,9 @@ use types::{Offset, TimestampMs};
 
 use crate::log::Log;
 use crate::log::compaction::cleaning::{Cleaning, Source, Stage};
+use crate::log::compaction::tombstone_expiry::NEVER;
 use crate::log::segment_ages::cleanable_before;
 use crate::log_config::CompactionConfig;
-use crate::segment::ClosedSegment;
 
 const MILLION: u128 = 1_000_000;
 
@@ -36,7 +36,7 @@ pub struct CleaningBacklog {
     pub dirty_bytes: u64,
     /// The size of the segments that are.
     pub clean_bytes: u64,
-    /// When the first dirty record reaches `max.compaction.lag.ms`.
+    /// When the first dirty record, or the first expired tombstone, reaches `max.compaction.lag.ms`.
     pub deadline: Option<TimestampMs>,
     /// Whether a pass is due.
     pub is_due: bool,
@@ -79,6 +79,15 @@ impl Log {
         limit.is_some_and(|limit| active.size_bytes >= limit) && high_watermark > active.base_offset
     }
 
+    /// Whether the first record of the active segment has reached `max.compaction.lag.ms`. In a quiet log, no append rolls it.
+    #[must_use]
+    pub fn is_active_overdue(&self, high_watermark: Offset, now: TimestampMs) -> bool {
+        let (active, lag) = (self.segments.active(), self.config.compaction_deadline_ms());
+        active.size_bytes > 0
+            && high_watermark > active.base_offset
+            && lag.is_some_and(|lag| now.since(active.first_append()) > lag)
+    }
+
     /// Plans a compaction pass if one is due, without reading any file. A segment whose age hasn't been read from disk
     /// yet is treated as too young to compact. So run [`Log::ages_for_cleaning`] first.
     #[must_use]
@@ -86,7 +95,7 @@ impl Log {
         let rules = self.config.compaction.as_ref().filter(|_| !self.is_poisoned())?;
         let segments = self.cleanable_segments(rules, input);
         let first_dirty = self.first_dirty_offset();
-        if !self.backlog_of(&segments, rules, input.now).is_due {
+        if !self.backlog_of(&segments, rules, input).is_due {
             return None;
         }
         let end = segments.last()?.end;
@@ -120,6 +129,7 @@ impl Log {
             done: self.segments.closed_below(first_dirty),
             output_bytes_max: u64::from(i32::MAX.unsigned_abs()),
             is_partial: false,
+            expiry: NEVER,
             segments,
             stage: Stage::Note(None),
         })
@@ -170,34 +180,35 @@ impl Log {
     #[must_use]
     pub fn cleaning_backlog(&self, input: CleaningInput) -> CleaningBacklog {
         let rules = self.config.compaction.as_ref().filter(|_| !self.is_poisoned());
-        let backlog = rules.map(|rules| self.backlog_of(&self.cleanable_segments(rules, input), rules, input.now));
+        let backlog = rules.map(|rules| self.backlog_of(&self.cleanable_segments(rules, input), rules, input));
         backlog.unwrap_or_default()
     }
 
-    fn backlog_of(&self, cleanable: &[Source], rules: &CompactionConfig, now: TimestampMs) -> CleaningBacklog {
+    fn backlog_of(&self, cleanable: &[Source], rules: &CompactionConfig, input: CleaningInput) -> CleaningBacklog {
         let clean = self.segments.closed_below(self.first_dirty_offset());
-        let Some(first) = cleanable.get(clean) else {
+        if cleanable.is_empty() || cleanable.len() < clean {
             return CleaningBacklog::default();
-        };
+        }
         let clean_bytes = self.segments.bytes_of_oldest(clean);
         let dirty_bytes = self.segments.bytes_of_oldest(cleanable.len()) - clean_bytes;
         let limit = u128::from(rules.min_dirty_millionths) * u128::from(dirty_bytes + clean_bytes);
-        let limited = self
-            .segments
-            .closed()
-            .get(clean)
-            .filter(|_| rules.max_lag_ms != i64::MAX);
-        let deadline = limited
-            .and_then(ClosedSegment::first_timestamp)
-            .map(|first| first.plus_ms(rules.max_lag_ms));
+        let first = cleanable.get(clean).and(self.segments.closed().get(clean));
+        // A timestamp in the future doesn't postpone the deadline.
+        let written = first.and_then(|first| Some(first.first_timestamp()?.min(first.last_append)));
+        let expiry = self
+            .cleaner
+            .expiry
+            .filter(|expiry| *expiry != NEVER && input.all_in_sync);
+        let oldest = written.into_iter().chain(expiry).min();
+        let lag = self.config.compaction_deadline_ms();
+        let deadline = oldest.zip(lag).map(|(oldest, lag)| oldest.plus_ms(lag));
+        let keys = first.map_or(1, |first| self.segments.active().base_offset.0 - first.base_offset.0);
         CleaningBacklog {
             dirty_bytes,
             clean_bytes,
             deadline,
-            is_due: u128::from(dirty_bytes) * MILLION > limit || deadline.is_some_and(|deadline| now > deadline),
-            key_bytes: bytes_for_keys(
-                usize::try_from(self.segments.active().base_offset.0 - first.base_offset.0).unwrap_or(usize::MAX),
-            ),
+            is_due: u128::from(dirty_bytes) * MILLION > limit || deadline.is_some_and(|deadline| input.now > deadline),
+            key_bytes: bytes_for_keys(usize::try_from(keys).unwrap_or(usize::MAX)),
         }
     }
 }

@@ -5,3 +5,4 @@ pub(crate) mod cleaner_progress;
 pub(crate) mod cleaning;
 pub(crate) mod cleaning_plan;
 pub(crate) mod removal_horizon;
+pub(crate) mod tombstone_expiry;

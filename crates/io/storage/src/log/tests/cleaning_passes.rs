@@ -8,7 +8,7 @@ use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 use super::cleaning_fixture::{append, compact, config, count, filled, input, rules, run, table};
 use super::fixture::{DIRECTORY, NOW, clean, open, read_all, unclean};
-use crate::log::CleaningInput;
+use crate::log::{CleaningInput, CleaningStep};
 use crate::testing::MemoryFileSystem;
 use crate::{CompactionConfig, FileSystem, Log, LogConfig};
 
@@ -179,6 +179,55 @@ fn a_large_active_segment_is_rolled_first() {
     log.flush_now().unwrap();
     compact(&mut log);
     assert!(log.size_bytes() < 250, "{}", log.size_bytes());
+}
+
+/// Runs the passes that are due at `now`, as a broker does. Returns their number.
+fn tend(log: &mut Log, now: TimestampMs) -> usize {
+    if log.is_active_overdue(log.log_end_offset(), now) {
+        log.writer().roll(now).unwrap();
+    }
+    log.flush_now().unwrap();
+    if log.lacks_tombstone_expiry() {
+        log.writer().load_tombstone_expiry(now).unwrap();
+    }
+    let mut passes = 0;
+    while let Some(mut cleaning) = log.plan_cleaning(CleaningInput { now, ..input(log) }) {
+        let end = loop {
+            match cleaning.step(u64::MAX).unwrap() {
+                CleaningStep::Group(group) => assert!(log.writer().install_cleaned(&group).unwrap().0),
+                CleaningStep::Done(end) => break end,
+                CleaningStep::More(_) | CleaningStep::Overtaken => {}
+            }
+        };
+        log.writer().store_tombstone_expiry(&cleaning).unwrap();
+        log.on_cleaned(&cleaning, end);
+        passes += 1;
+        assert!(passes < 3, "the passes don't end");
+    }
+    passes
+}
+
+#[test]
+fn a_quiet_log_loses_old_values_and_then_tombstones_by_their_deadlines_and_then_rests() {
+    let (disk, mut config) = (MemoryFileSystem::new(), config());
+    config.compaction.as_mut().unwrap().max_lag_ms = 5_000;
+    let mut log = open(&disk, &config, unclean(Offset(0)));
+    append(&mut log, 1, &[(1, Some(1)), (2, Some(2)), (1, None)]).unwrap();
+    let records = |log: &Log| {
+        let read = log.read(crate::ReadRequest::at_least_one(Offset(0)..Offset(3), 1 << 20));
+        count(&[read.unwrap().into_bytes()])
+    };
+    // The records' timestamps are older than their write.
+    for (after_ms, passes, left) in [(5_000, 0, 3), (5_001, 1, 2), (11_001, 0, 2)] {
+        assert_eq!((tend(&mut log, NOW.plus_ms(after_ms)), records(&log)), (passes, left));
+    }
+    for (after_ms, passes, left) in [(11_001, 0, 2), (11_002, 1, 1), (9_000_000, 0, 1)] {
+        drop(log);
+        log = open(&disk, &config, unclean(Offset(3)));
+        log.set_first_dirty_offset(Offset(3));
+        assert_eq!((tend(&mut log, NOW.plus_ms(after_ms)), records(&log)), (passes, left));
+    }
+    assert_eq!(log.segments().count(), 2, "an empty segment isn't rolled");
 }
 
 #[test]
