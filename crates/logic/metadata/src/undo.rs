@@ -2,7 +2,7 @@
 //!
 //! UNDO-3: kept logs never keep a disk full. A minute after the deadline or a purge, no running broker has them.
 
-use config::BrokerDefaults;
+use config::{BrokerDefaults, CleanupPolicy, TopicSettings};
 
 use crate::balance::Disk;
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
@@ -17,20 +17,30 @@ const BROKER_DELAY_MS: &str = "log.segment.delete.delay.ms";
 /// Kafka's default delay. Copied settings often repeat it, so it doesn't show a wish to erase a topic early.
 const DEFAULT_DELAY_MS: i64 = 60_000;
 
-/// The values that are explicit in a controller's file.
+/// The values from a controller's file. The first two count only if they are explicit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct UndoSettings {
     /// [`KEEP_MS`].
     pub keep_ms: Option<i64>,
     /// `log.segment.delete.delay.ms`.
     pub delete_delay_ms: Option<i64>,
+    /// The default of `cleanup.policy`.
+    pub cleanup_policy: Option<CleanupPolicy>,
+    /// The default of `retention.ms`.
+    pub retention_ms: Option<i64>,
+    /// The default of `max.compaction.lag.ms`.
+    pub compaction_lag_ms: Option<i64>,
 }
 
 impl UndoSettings {
     /// The values in a node's configuration.
     #[must_use]
     pub fn of_node(config: &BrokerDefaults) -> Self {
+        let topic = TopicSettings::resolve(std::iter::empty::<(&str, &str)>(), config);
         Self {
+            cleanup_policy: Some(topic.cleanup_policy),
+            retention_ms: topic.retention_ms,
+            compaction_lag_ms: Some(topic.max_compaction_lag_ms),
             keep_ms: config.number(KEEP_MS),
             delete_delay_ms: config.get(BROKER_DELAY_MS).and(config.number(BROKER_DELAY_MS)),
         }
@@ -70,7 +80,25 @@ impl MetadataImage {
         let of_brokers = brokers.filter(is_chosen).min();
         // A topic's default is a choice too, if it overrides the choice of a broker.
         let delay = own.filter(|it| is_chosen(it) || of_brokers.is_some()).or(of_brokers);
-        self.undo_keep_ms(file.keep_ms).min(delay.unwrap_or(i64::MAX))
+        let limits = delay.into_iter().chain(self.removal_deadline_ms(topic, file));
+        limits.fold(self.undo_keep_ms(file.keep_ms), i64::min)
+    }
+
+    /// The time within which the topic has to remove records. Neither retention nor compaction works on kept logs.
+    fn removal_deadline_ms(&self, topic: &TopicImage, file: UndoSettings) -> Option<i64> {
+        let (own, cluster) = (self.topic_config(&topic.name), self.broker_config(None));
+        let set_policy = own.get("cleanup.policy").or_else(|| cluster.get("log.cleanup.policy"));
+        let has = |name: &str, in_file| set_policy.map_or(in_file, |text| text.split(',').any(|it| it.trim() == name));
+        let limit = |key, broker_key, in_file| number(own, key).or_else(|| number(cluster, broker_key)).or(in_file);
+        let retention = limit("retention.ms", "log.retention.ms", file.retention_ms)
+            .filter(|ms| *ms >= 0 && has("delete", file.cleanup_policy.is_none_or(|it| it.delete)));
+        let lag = limit(
+            "max.compaction.lag.ms",
+            "log.cleaner.max.compaction.lag.ms",
+            file.compaction_lag_ms,
+        )
+        .filter(|_| has("compact", file.cleanup_policy.is_some_and(|it| it.compact)));
+        retention.into_iter().chain(lag).min()
     }
 }
 

@@ -12,7 +12,7 @@ use crate::proto::control_request::Request;
 use crate::proto::{self, ConfigResourceType, KeptLog, KeptLogState, KeptTopic, TierMark, UndeleteTopicRequest};
 use crate::record::uuid_bytes;
 use crate::undelete_plan::{Doubt, UndeletePlan, plan_undelete};
-use crate::undo::{KEEP_MS, without_room};
+use crate::undo::{KEEP_MS, UndoSettings, without_room};
 use crate::{ImageDelta, LogFate, Mirroring, StoredLog, fate_of, fate_of_kept};
 
 const DAY_MS: i64 = 86_400_000;
@@ -62,7 +62,7 @@ fn with_topic() -> (Cluster, TopicIdPartition) {
     let mut cluster = Cluster::with_brokers(3, 2);
     let id = cluster.topic("t", &[1, 2, 3]);
     cluster.propose(id, &[1, 2]);
-    for key in ["retention.ms", "segment.ms"] {
+    for key in ["retention.bytes", "segment.ms"] {
         cluster.set_config(ConfigResourceType::Topic, "t", key, Some("5"));
     }
     (cluster, id)
@@ -163,6 +163,30 @@ fn an_explicit_delay_limits_the_time_and_internal_topics_are_not_kept() {
 }
 
 #[test]
+fn a_topic_is_kept_no_longer_than_its_retention_or_its_deadline_for_compaction() {
+    const LAG: (&str, &str) = ("max.compaction.lag.ms", "6");
+    let cases = [
+        (&[][..], None, 3_600_000),
+        (&[], Some("8"), 8),
+        (&[("retention.ms", "9"), LAG], Some("8"), 9),
+        (&[("retention.ms", "-1")], Some("8"), DAY_MS),
+        (&[("cleanup.policy", "compact")], Some("8"), DAY_MS),
+        (&[("cleanup.policy", "compact"), LAG], None, 6),
+        (&[("cleanup.policy", "compact,delete"), LAG], Some("5"), 5),
+    ];
+    for (configs, default, deadline) in cases {
+        let (mut cluster, _) = with_topic();
+        let file = config::BrokerDefaults::new(config::Properties::parse("log.retention.hours=1"));
+        cluster.defaults.undo = UndoSettings::of_node(&file);
+        cluster.set_config(ConfigResourceType::Broker, "", "log.retention.ms", default);
+        for (key, value) in configs {
+            cluster.set_config(ConfigResourceType::Topic, "t", key, Some(value));
+        }
+        assert_eq!(cluster.delete("t").unwrap().deadline_ms, deadline, "{configs:?}");
+    }
+}
+
+#[test]
 fn a_topics_default_delay_counts_where_the_brokers_erase_early() {
     let (mut cluster, _) = with_topic();
     cluster.set_config(ConfigResourceType::Broker, "", "log.segment.delete.delay.ms", Some("8"));
@@ -230,7 +254,7 @@ fn an_undelete_replaces_only_the_named_topic_and_can_be_repeated() {
     let (mut cluster, id) = with_topic();
     let kept = cluster.delete("t").unwrap();
     let namesake = cluster.topic("t", &[1]);
-    let mut request = request(&kept, &[("retention.ms", "-1")]);
+    let mut request = request(&kept, &[("retention.bytes", "-1")]);
     request.replaced_id = kept.topic_id.clone();
     assert_eq!(cluster.undelete(&request), ErrorCode::TopicAlreadyExists);
     request.replaced_id = uuid_bytes(namesake.topic_id.0);
