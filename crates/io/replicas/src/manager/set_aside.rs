@@ -49,6 +49,17 @@ impl ReplicaManager {
         matches!(done, Some(Ok(())))
     }
 
+    /// The topics that have set-aside logs here, other than kept ones. `None` if a directory is offline.
+    #[must_use]
+    pub fn names_set_aside(&self) -> Option<BTreeSet<String>> {
+        let logs = self.logs.unsettled_that(|_, note| !note.is_only_kept());
+        let names = logs.iter().map(|(_, log)| log.note.partition.topic.to_string());
+        self.logs
+            .healths()
+            .all(|health| !health.is_offline())
+            .then(|| names.collect())
+    }
+
     /// Updates the findings and the metric, if the set-aside logs have changed. Never blocks on the disk.
     pub fn report_set_aside(&self) {
         self.logs.report_set_aside(|mut logs| {

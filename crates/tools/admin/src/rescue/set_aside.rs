@@ -22,21 +22,28 @@ pub async fn aside_logs(brokers: &mut Brokers) -> Result<Vec<AsideLog>> {
 
 /// Like [`aside_logs`], with the directories that couldn't be searched.
 pub async fn search(brokers: &mut Brokers) -> Result<(Vec<AsideLog>, Check)> {
-    let request = inspection_request().with_topics(Some(Vec::new()));
     let (mut logs, mut check) = (Vec::new(), Check::default());
     for broker in brokers.ids() {
-        let response = brokers.call(broker, &request).await?;
-        accepted("listing the logs that are set aside", response.error_code, None)?;
-        for offline in response.results.iter().filter(|it| it.error_code != 0) {
-            check.miss(
-                format!("{} of broker {broker}", offline.log_dir.as_str()),
-                "the directory is offline",
-            );
-        }
-        let findings = findings_in(&response);
-        logs.extend(findings.iter().filter_map(|finding| AsideLog::of(broker, finding)));
+        logs.extend(search_broker(brokers, broker, &mut check).await?);
     }
     Ok((logs, check))
+}
+
+/// The set-aside logs of one broker. `check` gets its offline directories.
+pub(crate) async fn search_broker(brokers: &mut Brokers, broker: i32, check: &mut Check) -> Result<Vec<AsideLog>> {
+    let request = inspection_request().with_topics(Some(Vec::new()));
+    let response = brokers.call(broker, &request).await?;
+    accepted("listing the logs that are set aside", response.error_code, None)?;
+    for offline in response.results.iter().filter(|it| it.error_code != 0) {
+        check.miss(
+            format!("{} of broker {broker}", offline.log_dir.as_str()),
+            "the directory is offline",
+        );
+    }
+    let findings = findings_in(&response);
+    Ok(Vec::from_iter(
+        findings.iter().filter_map(|finding| AsideLog::of(broker, finding)),
+    ))
 }
 
 /// Sends one call to a broker, which first applies the metadata up to `metadata_offset`.

@@ -1,28 +1,22 @@
 //! `klamm topic delete`.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
 use admin::connection::Cluster;
 use admin::error_advice::{Refusal, is_refused_with};
 use admin::mirrors::check_no_group_has_moved;
-use admin::rescue::aside_logs;
-use admin::topics::{DeletedTopic, Deletion, check_room, deleted_topics, deletion_warning, parse_topic_id};
+use admin::topics::{DeletedTopic, Deletion, Remains, check_room, deleted_topics, deletion_warning, parse_topic_id};
 use admin::words::{join_ids, utc_text};
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
 use terminal::connection_options::ConnectionArgs;
 use terminal::output::{Output, note, table};
-use tokio::time::timeout;
 use types::{ErrorCode, TopicId};
 
 use crate::question::{ask, confirm};
-
-/// A broker that hangs delays the end of a purge by at most this time.
-const SEARCH_WITHIN: Duration = Duration::from_secs(3);
 
 /// `klamm topic delete`.
 #[derive(Debug, Args)]
@@ -33,7 +27,7 @@ pub struct DeleteArgs {
     /// Succeed if a topic doesn't exist
     #[arg(long)]
     if_exists: bool,
-    /// Keep nothing for `klamm topic undelete`. Also erases the topics of this name that are already deleted
+    /// Keep nothing for `klamm topic undelete`. Also erases the deleted topics and the set-aside logs of this name, or fails
     #[arg(long)]
     purge: bool,
     /// Delete or purge only the topic with this id, if several have had the name
@@ -42,7 +36,7 @@ pub struct DeleteArgs {
     /// Delete a mirrored topic although groups have committed offsets in it here
     #[arg(long)]
     accept_lost_offsets: bool,
-    /// Don't ask about a topic that is internal or too large to keep, or before purging an existing one
+    /// Don't ask about a topic that is internal or too large to keep, or before purging an existing one or set-aside logs
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -81,35 +75,57 @@ impl DeleteArgs {
         for deletion in deletions.iter().filter(|it| it.exists && !self.accept_lost_offsets) {
             check_no_group_has_moved(&self.connection, &deletion.topic).await?;
         }
-        let earlier = self.earlier_to_purge(&mut cluster, &deletions).await?;
+        let kept = if self.purge {
+            deleted_topics(&mut cluster).await?
+        } else {
+            None
+        };
+        let names = Vec::from_iter(deletions.iter().map(|it| it.topic.clone()));
+        // Apache Kafka neither keeps topics nor sets logs aside.
+        let aside = match &kept {
+            Some(_) if !names.is_empty() => Some(self.aside_to_purge(&names).await?),
+            _ => None,
+        };
+        let earlier = self.earlier_to_purge(kept.unwrap_or_default(), &deletions)?;
         self.warn(&mut deletions, &earlier).await?;
         let mut done = Vec::new();
         for deletion in deletions {
+            let is_aside = aside
+                .iter()
+                .flat_map(|it| &it.logs)
+                .any(|log| log.topic == deletion.topic);
             match self.delete(&mut cluster, &deletion, &earlier).await {
                 Ok(()) => done.push((deletion, true)),
-                Err(error) if self.if_exists && is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) => {
-                    done.push((deletion, false))
+                Err(error)
+                    if (self.if_exists || is_aside) && is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) =>
+                {
+                    done.push((deletion, is_aside))
                 }
                 Err(error) if error.is::<Refusal>() => failures.push(error.to_string()),
                 Err(error) => failures.push(format!("deleting topic {}: {error:#}", deletion.topic)),
             }
         }
         if !done.is_empty() {
+            if let Some(aside) = aside {
+                let purged = Vec::from_iter(done.iter().map(|(it, _)| it.topic.clone()));
+                if let Err(error) = self.purge_aside(&purged, &aside).await {
+                    let line = CommandLine::new(&self.connection, ["topic", "delete"]);
+                    let line = purged
+                        .iter()
+                        .fold(line, |line, name| line.name(name))
+                        .options("--id", self.id);
+                    let line = line.flag("--purge").flag("--if-exists");
+                    failures.push(format!("the purge isn't complete: {error:#}\n`{line}` finishes it"));
+                }
+            }
             self.report(&mut cluster, done).await?;
-        }
-        if self.purge {
-            self.name_logs_that_stay().await;
         }
         ensure!(failures.is_empty(), failures.join("\n"));
         Ok(())
     }
 
     /// The deleted topics that `--purge` erases. If their name is in use again, the operator may mean only one of them.
-    async fn earlier_to_purge(&self, cluster: &mut Cluster, deletions: &[Deletion]) -> Result<Vec<DeletedTopic>> {
-        if !self.purge {
-            return Ok(Vec::new());
-        }
-        let mut earlier = deleted_topics(cluster).await?.unwrap_or_default();
+    fn earlier_to_purge(&self, mut earlier: Vec<DeletedTopic>, deletions: &[Deletion]) -> Result<Vec<DeletedTopic>> {
         earlier.retain(|it| it.undeleted_as.is_none() && self.id.is_none_or(|id| id == it.topic_id));
         for Deletion { topic, id, .. } in deletions {
             let choices =
@@ -175,25 +191,35 @@ impl DeleteArgs {
         Ok(())
     }
 
-    /// A purge doesn't reach the logs of this name that are set aside, such as those of a replaced topic.
-    async fn name_logs_that_stay(&self) {
-        let search = async { aside_logs(&mut Brokers::reach(&self.connection).await?).await };
-        let Ok(Ok(logs)) = timeout(SEARCH_WITHIN, search).await else {
-            return note(
-                "note: couldn't check for logs that are set aside, which a purge doesn't erase: see `klamm log list`",
-            );
-        };
-        let staying = logs
-            .iter()
-            .filter(|log| log.size_bytes > 0 && self.names.contains(&log.topic));
-        for (topic, id) in BTreeSet::from_iter(staying.map(|log| (&log.topic, log.id_text()))) {
+    /// The set-aside logs that `--purge` erases. After a loss of metadata they are the only copy, so it always asks.
+    async fn aside_to_purge(&self, names: &[String]) -> Result<Remains> {
+        let mut aside = Remains::find(&self.connection, names).await?;
+        aside.narrow_to(self.id);
+        let bytes: u64 = aside.logs.iter().map(|log| log.size_bytes).sum();
+        if bytes > 0 && !self.yes {
+            let (count, list) = (aside.logs.len(), CommandLine::new(&self.connection, ["log", "list"]));
+            note(&format!(
+                "The brokers have set aside {count} log(s) of this name, with {bytes} bytes. They may be the only copy of their records: see `{list}`."
+            ));
+            confirm("Erase them too? This can't be undone.")?;
+        }
+        Ok(aside)
+    }
+
+    /// Fails unless no broker has a set-aside log of these topics any more.
+    async fn purge_aside(&self, names: &[String], agreed: &Remains) -> Result<()> {
+        let mut aside = Remains::find(&self.connection, names).await?;
+        let others = aside.narrow_to(self.id);
+        let others = others.iter().filter(|log| log.size_bytes > 0);
+        for (topic, id) in BTreeSet::from_iter(others.map(|log| (&log.topic, log.id_text()))) {
             let discard = CommandLine::new(&self.connection, ["log", "discard"])
                 .name(topic)
                 .option("--id", id);
             note(&format!(
-                "warning: records of {topic} are still on the disks, in logs that are set aside. `{discard}` erases them."
+                "note: another topic named {topic} has logs that are set aside. `{discard}` erases them."
             ));
         }
+        Ok(aside.erase(&self.connection, agreed).await?.into_result()?)
     }
 
     /// Prints the table, and notes what is kept.

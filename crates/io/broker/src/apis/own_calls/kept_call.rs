@@ -184,14 +184,16 @@ async fn preview(
     if BTreeSet::from_iter(&names).len() < names.len() {
         return Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."));
     }
-    let mut previews = catch_up(broker, names).await?;
+    let mut previews = catch_up(broker, names.clone()).await?;
     let kept: Vec<TopicId> = previews
         .iter()
         .filter(|it| it.keep_ms > 0)
         .map(|it| id_of(&it.topic_id))
         .collect();
     let mut lacking = broker.replicas.without_room_to_keep(&kept).await;
-    for preview in &mut previews {
+    let aside = broker.replicas.names_set_aside();
+    for (preview, name) in previews.iter_mut().zip(&names) {
+        preview.has_nothing_aside = aside.as_ref().is_some_and(|aside| !aside.contains(name));
         preview.without_room = lacking.remove(&id_of(&preview.topic_id)).unwrap_or_default();
     }
     Ok(previews)

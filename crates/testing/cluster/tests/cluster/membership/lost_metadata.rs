@@ -79,7 +79,12 @@ fn the_topics_of_an_emptied_controller_are_rescued_from_the_most_complete_logs()
 
     // A topic that is purged while a broker is down isn't set aside.
     cluster.terminate(1).unwrap();
-    run(&cluster, "topic delete orders --purge");
+    let purge = cluster.klamm(&["topic", "delete", "orders", "--purge"]).unwrap();
+    let error = String::from_utf8(purge.stderr).unwrap();
+    assert!(
+        !purge.status.success() && error.contains("couldn't check the logs of broker 1"),
+        "{error}"
+    );
     wait_until("the empty list to be no yes", SECONDS, || {
         let output = cluster.klamm(&["log", "list"])?;
         let is_named = String::from_utf8(output.stderr)?.contains("couldn't check the logs of broker 1");

@@ -136,7 +136,10 @@ fn a_stopped_broker_misses_the_deletion(site: &mut Site) {
     site.0.wait_for_isr("load", 3, SECONDS).unwrap();
     history.check(&read_all(&site.0, "load", SECONDS).unwrap()).unwrap();
     replicas::wait_identical(&site.0, "load", SECONDS).unwrap();
-    site.says("topic delete orders --purge", "klamm log discard orders --id");
+    site.refuses("topic delete orders --purge", "may be the only copy");
+    site.says("log list", "undeleted without this log");
+    site.run("topic delete orders --purge --yes");
+    assert!(!site.run("log list").contains("orders"));
 }
 
 /// It has the only log of one topic, and one of two logs of another.
