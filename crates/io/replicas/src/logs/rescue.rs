@@ -116,8 +116,33 @@ impl LogManager {
     pub(crate) fn discard(&self, at: usize, log: &SetAsideLog) -> Result<(), LogManagerError> {
         self.open_directory(at)?.discard(&log.path)?;
         self.forget_set_aside(&log.path);
+        self.journal(at)?.erase();
         tracing::info!(path = %log.path.display(), size_bytes = log.size_bytes, "discarded a log that was set aside");
         Ok(())
+    }
+
+    /// Deletes a set-aside log if `retention` has expired all its records. Otherwise returns the time of its last append.
+    pub(crate) fn discard_if_expired(
+        &self,
+        at: usize,
+        log: &SetAsideLog,
+        retention: Retention,
+        now: TimestampMs,
+    ) -> Result<Option<TimestampMs>, LogManagerError> {
+        if !self.is_present(at, log) {
+            return Ok(None);
+        }
+        // The age of damaged bytes is unknown.
+        if log.size_bytes == 0 || self.open_directory(at)?.has_damaged_bytes(&log.path)? {
+            return Ok(Some(now));
+        }
+        let opened = self.open_set_aside(at, log, now)?;
+        let end = opened.log_end_offset();
+        if retained_from(&opened, retention, now) != Some(end.0) {
+            return Ok(Some(opened.last_append_at(end.plus(-1))));
+        }
+        drop(opened);
+        self.discard(at, log).map(|()| None)
     }
 
     /// Lists a claimed log among the unopened ones, so that the checkpoint files get its offsets.

@@ -10,6 +10,7 @@ mod creation;
 mod directories;
 mod directory_watch;
 mod disk_progress;
+mod expired_logs;
 mod idle_producers;
 mod kept_logs;
 mod kept_room;

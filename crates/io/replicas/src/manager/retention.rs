@@ -7,6 +7,7 @@ use logging::Reminder;
 use tokio::time::{Instant, sleep};
 
 use super::ReplicaManager;
+use super::expired_logs::LastAppends;
 use super::maintenance::SYNC_ROUND;
 
 /// The pause between two steps of a large deletion, in which appends have the writer lock.
@@ -16,8 +17,10 @@ const STEP_PAUSE: Duration = Duration::from_millis(20);
 pub(super) async fn check_retention(replicas: Arc<ReplicaManager>, directory: usize, period: Duration) {
     let pool = replicas.pool_of(directory);
     let failures = Arc::<Reminder>::default();
+    let mut last_appends = LastAppends::new();
     loop {
         sleep(period).await;
+        let now = replicas.shared.clock.time().agreed;
         loop {
             let partitions = replicas.partitions_in(directory);
             let note = move || partitions.iter().for_each(|partition| partition.note_retention_point());
@@ -38,6 +41,7 @@ pub(super) async fn check_retention(replicas: Arc<ReplicaManager>, directory: us
             }
         };
         pool.run(apply).await;
+        replicas.discard_expired_logs(directory, now, &mut last_appends).await;
     }
 }
 

@@ -65,6 +65,28 @@ async fn a_log_that_is_set_aside_is_reported_until_its_directory_is_gone() {
     assert_eq!(lone.shared.metrics.set_aside_logs.get(), 0);
 }
 
+#[tokio::test]
+async fn a_set_aside_log_expires_only_by_the_retention_of_its_own_topic() {
+    const WEEK_MS: i64 = 7 * 86_400_000;
+    for (owner, after_ms, is_kept) in [
+        ("a", WEEK_MS / 2, true),
+        ("a", 2 * WEEK_MS, false),
+        ("x", 2 * WEEK_MS, true),
+    ] {
+        let lone = start(&["a"], &with_log(topic_id_of(owner))).await;
+        if owner == "a" {
+            let replica = lone.replicas.partition(first_of(topic_id_of("a"))).unwrap();
+            assert!(lone.replicas.set_replica_aside(&replica, "why").await);
+        }
+        let (at, log) = lone.replicas.logs().set_aside_logs().remove(0);
+        let opened = lone.replicas.logs().open_set_aside(at, &log, TimestampMs(1));
+        let now = opened.unwrap().last_append_at(Offset::ZERO).plus_ms(after_ms);
+        lone.shared.confirmation.confirm(tokio::time::Instant::now());
+        lone.replicas.discard_expired_logs(at, now, &mut [].into()).await;
+        assert_eq!(sizes_aside(&lone).len(), usize::from(is_kept), "{owner} {after_ms}");
+    }
+}
+
 fn sizes_aside(lone: &LoneReplicas) -> Vec<u64> {
     let logs = lone.replicas.logs().set_aside_logs();
     logs.iter().map(|(_, log)| log.size_bytes).collect()
