@@ -19,6 +19,7 @@ use crate::metadata::event_reports::EventReports;
 use crate::metadata::{MetadataConfirmation, Peers, SessionLease, Witnesses};
 use crate::metrics::ReplicaMetrics;
 use crate::partition::{Activity, REACTOR_WRITES};
+use crate::prompt_uploads::PromptUploads;
 use crate::refused_topics::RefusedTopics;
 use crate::repair_turns::RepairTurns;
 use crate::replication::{FollowerSigns, UnsharedStarts};
@@ -62,6 +63,8 @@ pub struct BrokerShared {
     pub(crate) producer_id_expiration_ms: AtomicI64,
     /// `klamm.bucket.copy`: the bucket gets the records of all topics.
     pub copies: bool,
+    /// The partitions that compaction has rewritten, or waits for.
+    pub prompt_uploads: PromptUploads,
     /// Whether leaders send consumers to followers (`replica.selector.class`).
     pub(crate) rack_aware_reads: bool,
     /// Whether an elected replica has ever waited for the bucket. Until then, no task searches all replicas for one.
@@ -175,6 +178,7 @@ impl BrokerShared {
             lag_time_max_ms: i64::try_from(config.replication.replica_lag_time_max.as_millis()).unwrap_or(i64::MAX),
             producer_id_expiration_ms: AtomicI64::new(i64::MAX),
             copies: config.bucket.as_ref().is_some_and(|bucket| bucket.copy),
+            prompt_uploads: PromptUploads::default(),
             rack_aware_reads: config.replication.rack_aware_reads,
             any_recovery: AtomicBool::new(false),
             proposals,

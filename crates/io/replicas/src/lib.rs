@@ -19,6 +19,7 @@ mod metadata;
 mod metrics;
 pub mod misdirected;
 mod partition;
+mod prompt_uploads;
 mod refused_topics;
 mod repair_turns;
 mod replication;
@@ -52,5 +53,6 @@ pub use partition::{
     ReadError, ReadRequest, ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange, Watch,
 };
 pub use partition::{Prefetch, RemoteRead, TierStatus};
+pub use prompt_uploads::PromptUploads;
 pub use repair_turns::RepairTurn;
 pub use replication::{ReplicaFetchers, ReplicationServer, StallWatch, report_isr_changes, report_log_starts};

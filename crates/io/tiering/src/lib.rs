@@ -1,6 +1,7 @@
 //! This broker's part in the bucket. The rules are in the crate `tier`. Each kind of work has one task.
 //!
 //! - `upload`, `upload_plan`, `piece`: leaders upload their records, and publish them through `marks`.
+//! - `rewritten`: they replace the pieces from which compaction has removed records.
 //! - `local_retention`: every replica drops tiered records. `retention`: leaders delete them.
 //! - `read`: consumers read tiered records. `gaps`: offsets that were lost before their upload.
 //! - `recover`: an elected replica that lacks tiered records gets a new log. `restore`: it loads a restore point.
@@ -24,6 +25,7 @@ mod read;
 mod recover;
 mod restore;
 mod retention;
+mod rewritten;
 mod rounds;
 mod scrape;
 mod sweep;

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use replicas::{ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager};
 use types::{NewUuid, TopicIdPartition};
 
-use super::{Points, local_retention, manifests, read, recover, restore, retention, upload};
+use super::{Points, local_retention, manifests, read, recover, restore, retention, rewritten, upload};
 use crate::metrics::BucketMetrics;
 
 /// The memory of one upload: four parts in flight, and the next one.
@@ -34,6 +34,8 @@ pub struct Tier {
     pub(super) suspects: Mutex<BTreeSet<TopicIdPartition>>,
     /// For each partition, the objects that were found damaged since its last check.
     pub(super) damaged: Mutex<BTreeMap<TopicIdPartition, BTreeSet<String>>>,
+    /// For each led partition whose comparison takes several turns: how far it is published.
+    pub(super) compared: Mutex<BTreeMap<TopicIdPartition, rewritten::Compared>>,
     /// The places for uploads of large pieces.
     pub(super) large_uploads: rpc::Permits,
     pub(super) skips: restore::Skips,
@@ -67,6 +69,7 @@ impl Tier {
             manifests: manifests::Manifests::default(),
             suspects: Mutex::default(),
             damaged: Mutex::default(),
+            compared: Mutex::default(),
             large_uploads: limit.permits(|shares| (shares.bytes_for(MemoryShare::Uploads) / UPLOAD_BYTES).max(1)),
             skips: restore::Skips::default(),
             warnings: RepeatedWarnings::default(),

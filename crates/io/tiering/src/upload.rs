@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use metadata::proto::TierMark;
 use replicas::{Partition, TierStatus};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use types::{LeaderEpoch, Offset, TimestampMs, TopicIdPartition};
 
 use super::Tier;
 use super::marks::mark_of;
 use super::piece::upload_piece;
+use super::rewritten::{Compared, Comparison};
 use super::rounds::Stop;
 use super::upload_plan::Plan;
 
@@ -47,6 +48,8 @@ pub(super) async fn run(tier: Arc<Tier>) {
     tier.await_generation().await;
     let (mut uploader, interval) = (Uploader::default(), tier.config.task_interval);
     loop {
+        let prompt = &tier.replicas.shared().prompt_uploads;
+        drop(prompt.take());
         let led = tier.replicas_that(|partition| {
             let gauges = partition.gauges();
             gauges.is_leader
@@ -58,15 +61,25 @@ pub(super) async fn run(tier: Arc<Tier>) {
         Arc::make_mut(&mut uploader.trimmed).retain(|id, _| is_led(id));
         uploader.heavy.retain(|_, since| since.elapsed() / 2 < interval);
         tier.lost_manifests.lock().retain(|id, _| is_led(id));
+        tier.compared.lock().retain(|id, _| is_led(id));
         tier.suspects.lock().retain(is_led);
         let mut has_more = uploader.upload(&tier, "the upload", led).await;
         // The round of all partitions has repeated what has failed in between.
         tier.report(PROMPT_TASK, None);
         let ended = Instant::now();
-        while !has_more && !uploader.heavy.is_empty() && ended.elapsed() + PROMPT < interval {
+        while !has_more && ended.elapsed() + PROMPT < interval {
+            if uploader.heavy.is_empty()
+                && timeout(interval.saturating_sub(ended.elapsed()), prompt.wait())
+                    .await
+                    .is_err()
+            {
+                break;
+            }
             sleep(PROMPT).await;
-            let heavy = uploader.heavy.keys().filter_map(|id| tier.replicas.partition(*id));
-            let led = heavy.filter(|partition| partition.gauges().is_leader).collect();
+            let mut early = prompt.take();
+            early.extend(uploader.heavy.keys());
+            let early = early.into_iter().filter_map(|id| tier.replicas.partition(id));
+            let led = early.filter(|partition| partition.gauges().is_leader).collect();
             has_more = uploader.upload(&tier, PROMPT_TASK, led).await;
         }
         if !has_more {
@@ -111,11 +124,13 @@ impl Uploader {
 /// Whether the mark may have to change, although no piece is due.
 fn needs_new_mark(tier: &Tier, partition: &Partition, trimmed_at: Offset) -> bool {
     let status = partition.tier_status();
+    let is_outdated = status.is_copy_outdated() && !partition.is_rewriting();
     status
         .mark
         .filter(|mark| !mark.manifest.is_empty())
         .is_some_and(|mark| {
             !status.continues_mark
+                || is_outdated
                 || status.log_start > trimmed_at
                 || (status.tiers_uploads && mark.tiered_end < mark.end_offset)
                 || !(status.has_remote || status.tiers_uploads || tier.config.copy)
@@ -143,6 +158,8 @@ struct Job<'a> {
     epoch: LeaderEpoch,
     status: TierStatus,
     mark: TierMark,
+    /// The status may be that of an unfinished pass.
+    was_rewriting: bool,
     began: (Instant, TimestampMs),
 }
 
@@ -155,6 +172,7 @@ impl<'a> Job<'a> {
             epoch: status.leader_epoch.ok_or(Stop::Overtaken)?,
             mark: mark_of(partition, &status),
             status,
+            was_rewriting: partition.is_rewriting(),
             began: (Instant::now(), tier.now()),
         })
     }
@@ -164,16 +182,53 @@ impl<'a> Job<'a> {
         let mut plan = Plan::new(self.tier, self.partition, &self.status, &self.mark, is_suspect).await?;
         if plan.manifest.pieces.is_empty() {
             self.mark.removal_horizon = self.status.removal_horizon.0;
+            self.mark.rewrites = self.status.rewrites.stored();
         }
+        // A failure here must not hold up the new records.
+        let compared = self.replace_rewritten(&mut plan).await;
+        // This log may be behind that of an earlier leader.
+        self.mark.rewrites = self.status.rewrites.shared_with(self.mark.rewrites).stored();
         let uploaded = self.add_pieces(&mut plan).await;
         if uploaded.is_ok() || plan.manifest.end() > Some(Offset(self.mark.end_offset)) {
             self.publish(plan).await?;
+            match compared {
+                Ok(Some(rest)) => self.tier.compared.lock().insert(self.partition.id(), rest),
+                Ok(None) | Err(_) => self.tier.compared.lock().remove(&self.partition.id()),
+            };
         }
+        let (has_records, rest) = (uploaded?, compared?);
         Ok(Turn {
             id: self.partition.id(),
             trimmed_at: self.status.log_start,
-            has_more: uploaded?,
+            has_more: has_records || rest.is_some(),
         })
+    }
+
+    /// Brings the pieces that stay up to the log's rewrites. Returns where the next turn goes on, if it has to.
+    async fn replace_rewritten(&mut self, plan: &mut Plan) -> Result<Option<Compared>, Stop> {
+        if !self.mark.is_outdated_by(self.status.rewrites) || self.was_rewriting {
+            return Ok(None);
+        }
+        let comparison = Comparison {
+            tier: self.tier,
+            partition: self.partition,
+            epoch: self.epoch,
+            status: &self.status,
+        };
+        let (manifest, rest) = comparison.run(&plan.manifest, TURN).await?;
+        if manifest.end() < plan.manifest.end() {
+            // The last batches are gone. The records that have replaced them go up too, with the producers' states.
+            let ends = self.partition.segment_ends();
+            let end = ends.into_iter().find(|end| Some(*end) >= plan.manifest.end());
+            plan.replaces_below = plan.replaces_below.max(end.ok_or(Stop::Overtaken)?);
+        }
+        plan.is_changed |= manifest != plan.manifest;
+        plan.manifest = manifest;
+        self.mark.removal_horizon = self.mark.removal_horizon.max(self.status.removal_horizon.0);
+        if rest.is_none() {
+            self.mark.rewrites = self.status.rewrites.stored();
+        }
+        Ok(rest)
     }
 
     /// Uploads the due records, in one piece for each segment. Returns whether some are left.
@@ -226,6 +281,7 @@ impl<'a> Job<'a> {
                 .max(Offset(if is_binding { old.start_offset } else { 0 }));
             let mark = TierMark {
                 removal_horizon: self.mark.removal_horizon,
+                rewrites: self.mark.rewrites,
                 ..manifest.mark(&name, &old, start, status.tiers_uploads)
             };
             if name != self.mark.manifest {

@@ -144,6 +144,8 @@ pub enum Bug {
     TierElectionNeedsBucket,
     /// A piece's trailer lacks the aborted transactions.
     TierForgetsAborted,
+    /// The backup keeps the records that compaction has removed.
+    CopyIgnoresRewrites,
     /// Coordinators go on deciding while a restore point takes its offsets.
     PointWithoutPause,
     /// A test copy on other addresses counts as the successor of the lost cluster.

@@ -77,6 +77,8 @@ impl Level {
     pub const REPLACED_TOPICS: Self = Self(6);
     /// From this level on, a share group's state has the ends of its retry delays.
     pub const RETRY_TIMES: Self = Self(6);
+    /// From this level on, the backup drops the records that compaction has removed.
+    pub const REWRITES: Self = Self(6);
     /// The lowest level at which this build serves clients.
     pub const OLDEST: Self = Self(5);
     /// The highest level that this build supports.

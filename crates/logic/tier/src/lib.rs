@@ -18,4 +18,4 @@ mod tests;
 pub mod verification;
 
 pub use object::{ObjectError, decode, encode, encode_compressed};
-pub use piece::{BLOCK_BYTES, PieceWriter};
+pub use piece::{BLOCK_BYTES, PIECE_AGE, PieceWriter};

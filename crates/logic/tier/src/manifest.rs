@@ -63,6 +63,30 @@ impl Manifest {
         }
     }
 
+    /// Replaces the piece at `at` with one that compaction has left of it, if any. The next piece takes over the offsets after
+    /// its last batch.
+    pub fn replace_piece(&mut self, at: usize, new: Option<Piece>) {
+        let Some(old) = self.pieces.get(at).cloned() else {
+            return;
+        };
+        let end = new.as_ref().map_or(old.start_offset, |new| new.end_offset);
+        match self.pieces.get_mut(at + 1) {
+            Some(next) if next.start_offset == old.end_offset => next.start_offset = end,
+            None if end < old.end_offset => {
+                self.epochs.retain(|entry| entry.start_offset < end);
+                self.producers.clear();
+            }
+            Some(_) | None => {}
+        }
+        // The records don't get younger for retention.
+        let new = new.map(|new| Piece {
+            max_timestamp: old.max_timestamp,
+            uploaded_ms: old.uploaded_ms,
+            ..new
+        });
+        self.pieces.splice(at..=at, new);
+    }
+
     /// Takes the pieces up to `end` from a lost manifest that is back. Returns false if they don't fit to the later ones.
     pub fn take_back(&mut self, mut found: Self, end: Offset) -> bool {
         let mut later = self.clone();

@@ -5,6 +5,7 @@
 //! ```
 
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use records::{BatchError, Tail, batches};
@@ -15,6 +16,9 @@ use crate::proto::{Aborted, Block, EpochStart, Manifest, Piece, Trailer};
 
 /// The size of a block, unless one batch is larger. A consumer's read costs one request for each block.
 pub const BLOCK_BYTES: usize = 2 << 20;
+
+/// The copy ends a piece inside the active segment after this time. Until then only journals have the records.
+pub const PIECE_AGE: Duration = Duration::from_secs(3_600);
 
 /// A piece that is being uploaded.
 #[derive(Debug)]

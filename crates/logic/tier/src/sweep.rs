@@ -24,6 +24,13 @@ pub fn sweep_interval(keep: Duration) -> Duration {
     (keep / 24).min(Duration::from_secs(3_600))
 }
 
+/// How long the bucket may still have a record after its partition's mark has dropped it. A journal stays until all its
+/// partitions have pieces, and points name only some of the rounds. An object then goes in the second sweep.
+#[must_use]
+pub fn erased_within(keep: Duration) -> Duration {
+    keep.saturating_add(2 * (crate::PIECE_AGE + sweep_interval(keep)))
+}
+
 /// The objects of a cluster's generation and of its ancestors.
 #[derive(Debug)]
 pub struct Listing {

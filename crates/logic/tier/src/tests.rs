@@ -148,3 +148,25 @@ fn only_committed_records_of_another_epoch_diverge() {
     assert_eq!(divergence(&own, &uploaded, &(Offset(0)..Offset(20))), None);
     assert_eq!(divergence(&own, &uploaded, &(Offset(0)..Offset(30))), Some(Offset(20)));
 }
+
+#[test]
+fn the_next_piece_covers_what_compaction_has_taken_from_a_replaced_one() {
+    let piece = |start_offset, end_offset| crate::proto::Piece {
+        start_offset,
+        end_offset,
+        ..Default::default()
+    };
+    let mut manifest = crate::proto::Manifest {
+        pieces: vec![piece(0, 4), piece(4, 8), piece(8, 12)],
+        producers: "states".into(),
+        ..Default::default()
+    };
+    manifest.replace_piece(0, None);
+    manifest.replace_piece(0, Some(piece(0, 6)));
+    assert_eq!(
+        (&manifest.pieces[..], manifest.producers.len()),
+        (&[piece(0, 6), piece(6, 12)][..], 6)
+    );
+    manifest.replace_piece(1, Some(piece(6, 11)));
+    assert!(manifest.producers.is_empty(), "they are those of the old end");
+}

@@ -296,6 +296,7 @@ impl Partition {
             CleaningStep::Done(end) => {
                 self.wants_room_to_clean(false);
                 self.on_cleaned(cleaning, end)?;
+                self.on_rewritten();
                 // Sync the log before its cleaner checkpoint is written. Otherwise a power cut could bring back old
                 // segments that the checkpoint records as compacted (CLEAN-6 of `storage`).
                 let synced = self.flush()?;

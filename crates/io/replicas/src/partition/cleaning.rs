@@ -40,30 +40,54 @@ impl Partition {
         self.uncleanable.store(true, Ordering::Release);
     }
 
-    /// Rolls and syncs the active segment if it has reached `roll_bytes`, so that it can be compacted. Blocks on the
-    /// disk.
+    /// Rolls and syncs the active segment if it has reached `roll_bytes` or `max.compaction.lag.ms`, so that it can be
+    /// compacted. Blocks on the disk.
     ///
     /// # Errors
     /// A disk error.
     pub(crate) fn roll_for_cleaning(&self) -> Result<(), LogError> {
-        let wants_roll = {
-            let state = self.lock();
-            !state.retired && state.log.wants_roll_for_cleaning(state.high_watermark())
-        };
-        if !wants_roll {
-            return Ok(());
+        let now = self.shared.clock.time().agreed;
+        let state = self.lock();
+        let (committed, log) = (state.high_watermark(), &state.log);
+        let (is_overdue, is_large) = (
+            log.is_active_overdue(committed, now),
+            log.wants_roll_for_cleaning(committed),
+        );
+        drop(state);
+        if is_overdue {
+            self.roll_below(committed)?;
+        } else if is_large {
+            self.close_segment_below(committed)?;
         }
+        Ok(())
+    }
+
+    /// Makes sure that the records below `end` are in closed and synced segments, and has them uploaded soon. Blocks on the disk.
+    ///
+    /// # Errors
+    /// A disk error.
+    pub(crate) fn roll_below(&self, end: Offset) -> Result<(), LogError> {
+        self.close_segment_below(end)?;
+        self.upload_soon();
+        Ok(())
+    }
+
+    fn close_segment_below(&self, end: Offset) -> Result<(), LogError> {
         {
             let _writer = self.writer_or_offline()?;
             let mut state = self.lock();
             if state.retired {
                 return Ok(());
             }
-            let now = self.shared.clock.now();
-            state
-                .log_writer()
-                .roll(now)
-                .inspect_err(|error| self.report_fault(error))?;
+            if state
+                .log
+                .segments()
+                .next_back()
+                .is_some_and(|active| active.base_offset < end)
+            {
+                let rolled = state.log_writer().roll(self.shared.clock.now());
+                rolled.inspect_err(|error| self.report_fault(error))?;
+            }
         }
         self.flush().map(drop)
     }
@@ -113,7 +137,14 @@ impl Partition {
             return Ok(T::default());
         }
         let now = time.now;
-        let ages = self.lock().log.ages_for_cleaning(now);
+        let state = self.lock();
+        let (ages, lacks_expiry) = (state.log.ages_for_cleaning(now), state.log.lacks_tombstone_expiry());
+        drop(state);
+        if lacks_expiry {
+            let _writer = self.writer_or_offline()?;
+            let loaded = self.lock().log_writer().load_tombstone_expiry(now);
+            loaded.inspect_err(|error| self.report_fault(error))?;
+        }
         if let Some(ages) = ages {
             ages.run().inspect_err(|error| self.report_fault(error))?;
         }
@@ -192,6 +223,11 @@ impl Partition {
         state.log.require_horizon_file();
         let horizon = state.log.removal_horizon();
         self.store_removal_horizon(&mut state, horizon)?;
+        if state.retired {
+            return Ok(());
+        }
+        let stored = state.log_writer().store_tombstone_expiry(cleaning);
+        stored.inspect_err(|error| self.report_fault(error))?;
         state.log.on_cleaned(cleaning, end);
         Ok(())
     }

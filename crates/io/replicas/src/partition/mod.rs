@@ -43,6 +43,7 @@ mod push_stream;
 mod read;
 mod relocation;
 mod repair_turn;
+mod rewrites;
 mod role;
 #[cfg(test)]
 mod role_tests;

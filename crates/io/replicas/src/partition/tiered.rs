@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::proto::TierMark;
+use metadata::proto::{Rewrites, TierMark};
 use partition::FollowRequest;
 use partition::producer_state::encode_snapshot;
 use storage::{Log, LogError, Retention};
@@ -17,9 +17,8 @@ use types::{LeaderEpoch, Offset, TimestampMs};
 use super::MirrorCut;
 use super::partition::{Partition, Role, State};
 
-/// The copy ends a piece inside the active segment after this time, or at this size. Until then only journals have the
-/// records, and a restore must download them.
-const PIECE_AGE_MS: i64 = 3_600_000;
+/// The copy ends a piece inside the active segment at this size, or at its age. Until then only journals have the records,
+/// and a restore must download them.
 const PIECE_BYTES: u64 = 128 << 20;
 
 /// A replica's part in the bucket.
@@ -76,10 +75,22 @@ pub struct TierStatus {
     pub high_watermark: Offset,
     /// Compaction has removed tombstones and markers only below this offset.
     pub removal_horizon: Offset,
+    /// What the log has removed from its segments.
+    pub rewrites: Rewrites,
     /// The size of the local log.
     pub local_bytes: u64,
     /// An estimate of the local bytes that no piece has.
     pub pending_bytes: u64,
+}
+
+impl TierStatus {
+    /// Whether the mark's pieces may have records that the log has removed.
+    #[must_use]
+    pub fn is_copy_outdated(&self) -> bool {
+        self.mark
+            .as_ref()
+            .is_some_and(|mark| mark.is_outdated_by(self.rewrites))
+    }
 }
 
 impl Partition {
@@ -101,6 +112,7 @@ impl Partition {
             last_stable_offset: view.last_stable_offset,
             high_watermark: view.high_watermark,
             removal_horizon: state.log.removal_horizon(),
+            rewrites: self.rewrites(&state),
             local_bytes: state.log.size_bytes(),
             pending_bytes: state.log.bytes_from(state.first_pending()),
         }
@@ -171,7 +183,14 @@ impl Partition {
             let open = end.map_or(from, |end| end.max(from))..stable;
             // No journal can pass a gap, so the points may be incomplete until a piece has.
             let is_at_gap = state.gap().is_some_and(|gap| gap.contains(&from));
-            if is_at_gap || now.since(since) >= PIECE_AGE_MS || state.bytes_in(open) >= PIECE_BYTES {
+            // A follower may have rolled later than this log, and compacts only what the pieces have.
+            let longest_ms = i64::try_from(tier::PIECE_AGE.as_millis()).unwrap_or(i64::MAX);
+            let age_ms = state
+                .settings
+                .log
+                .compaction_deadline_ms()
+                .map_or(longest_ms, |lag| lag.min(longest_ms));
+            if is_at_gap || now.since(since) >= age_ms || state.bytes_in(open) >= PIECE_BYTES {
                 end = Some(stable);
             }
         }
@@ -202,15 +221,15 @@ impl Partition {
     }
 
     /// Compaction stays below this offset, so that the copy misses no tombstone. It waits altogether while there are
-    /// tiered records, because it couldn't remove those.
+    /// tiered records, because it couldn't remove those. A leader also waits until the copy has followed its last pass, because
+    /// each pass would make that upload begin again.
     pub(super) fn cleanable_end(&self, state: &State) -> Offset {
         if state.remote().is_some() {
             Offset::ZERO
         } else if self.shared.copies && self.shared.image.load().bucket().is_some() {
-            state
-                .tier
-                .mark
-                .as_ref()
+            let is_leader = matches!(state.role, Role::Leader(_));
+            let mark = state.tier.mark.as_ref();
+            mark.filter(|mark| !(is_leader && mark.is_outdated_by(self.rewrites(state))))
                 .map_or(Offset::ZERO, |mark| Offset(mark.end_offset))
         } else {
             Offset(i64::MAX)

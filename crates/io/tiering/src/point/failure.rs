@@ -32,6 +32,10 @@ pub(crate) enum Failure {
     TooSlow,
     #[error("about {} MiB of older records must be uploaded first", .0.div_ceil(1 << 20))]
     Backlog(u64),
+    #[error(
+        "the backup of {0} partition(s) may still have records that were compacted or erased, and is being uploaded again"
+    )]
+    Outdated(u32),
     #[error("the journal {0} isn't in this broker's bucket; klamm.bucket.url must name the same objects on all nodes")]
     Unseen(String),
     #[error("the cluster has lost records, and the bucket keeps them until `klamm bucket accept-loss`")]

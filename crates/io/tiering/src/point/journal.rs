@@ -20,6 +20,8 @@ const READ_BYTES: usize = 1 << 20;
 const JOURNAL_BYTES: u64 = 16 << 30;
 /// A partition with more stable bytes to upload waits for its pieces. Otherwise all its history would go up twice.
 const BACKLOG_BYTES: u64 = 4 << 30;
+/// One journal takes this many bytes of logs whose pieces are outdated (POINT-6). More would delay the point for all partitions.
+const REWRITTEN_BYTES: u64 = 64 << 20;
 
 /// A partition for which this broker answers.
 #[derive(Debug)]
@@ -86,8 +88,8 @@ impl Led {
         true
     }
 
-    /// What the bucket already has of the partition.
-    async fn uploaded(&self, pool: &BlockingPool) -> PointPartition {
+    /// What the bucket already has of the partition, with or without its pieces.
+    async fn uploaded(&self, with_pieces: bool, pool: &BlockingPool) -> PointPartition {
         let mut last_batch = None;
         if self.previous.leader_epoch != self.epoch.0 && self.previous.last_batch.is_some() {
             let header = self
@@ -101,8 +103,9 @@ impl Led {
             start: self.cut.start,
             end: self.cut.end,
             removal_horizon: self.before.removal_horizon,
+            rewrites: self.before.rewrites,
             mark: self.before.mark.as_deref(),
-            continues_mark: self.before.continues_mark,
+            continues_mark: self.before.continues_mark && with_pieces,
             last_batch,
         })
     }
@@ -152,6 +155,7 @@ pub(super) async fn write_journal(tier: &Tier, round: u64, led: Vec<Led>) -> Res
     let mut writer = Writer {
         upload: tier.bucket.begin(&name).await?,
         builder: JournalBuilder::new(name, round),
+        rewritten_bytes: 0,
     };
     let mut reply = RoundReply::default();
     for mut led in led {
@@ -167,6 +171,7 @@ pub(super) async fn write_journal(tier: &Tier, round: u64, led: Vec<Led>) -> Res
             continue;
         };
         let mark = led.before.mark.as_deref().filter(|_| entry.has_manifest);
+        reply.outdated += u32::from(entry.has_manifest && led.before.is_copy_outdated());
         entry.is_stale = mark.is_some_and(|mark| tier.misses_manifest(led.partition.id(), mark));
         entry.committed = Some(committed);
         if is_lost {
@@ -188,12 +193,31 @@ pub(super) async fn write_journal(tier: &Tier, round: u64, led: Vec<Led>) -> Res
 struct Writer {
     upload: Box<dyn Upload>,
     builder: JournalBuilder,
+    /// See [`REWRITTEN_BYTES`].
+    rewritten_bytes: u64,
 }
 
 impl Writer {
+    /// What the journal continues. It leaves out outdated pieces if it can afford to.
+    async fn base_of(&mut self, led: &Led, pool: &BlockingPool) -> PointPartition {
+        if led.before.is_copy_outdated() && !led.before.has_remote {
+            let entry = led.uploaded(false, pool).await;
+            let bytes = if entry.rounds.is_empty() {
+                led.before.local_bytes
+            } else {
+                0
+            };
+            if self.rewritten_bytes + bytes <= REWRITTEN_BYTES {
+                self.rewritten_bytes += bytes;
+                return entry;
+            }
+        }
+        led.uploaded(true, pool).await
+    }
+
     /// Journals one partition. `None` if its records can't be read, or may no longer be those of the cut.
     async fn copy(&mut self, led: &Led, pool: &BlockingPool) -> Result<Option<PointPartition>, Failure> {
-        let (mut entry, end, mut is_dense) = (led.uploaded(pool).await, led.cut.end, true);
+        let (mut entry, end, mut is_dense) = (self.base_of(led, pool).await, led.cut.end, true);
         let awaits_pieces = led.bytes_to(&entry, led.before.last_stable_offset) > BACKLOG_BYTES;
         while entry.end_offset < end.0 && !awaits_pieces && self.builder.size_bytes() < JOURNAL_BYTES {
             let from = Offset(entry.end_offset);

@@ -137,11 +137,19 @@ impl Maker {
     /// `began` is the time at which the attempt began.
     fn answer(&self, tier: &Tier, waiting: Vec<Waiting>, failure: Option<&Failure>, began: TimestampMs) {
         let has_point = failure.is_none() || self.latest.time_ms >= began.0;
-        for Waiting { sender, .. } in waiting {
-            let _ = sender.send(MakePointResponse {
+        // An operator's point has no removed record. The others don't wait, because an older point would have it too.
+        let outdated = (self.last.outdated > 0).then_some(Failure::Outdated(self.last.outdated));
+        for request in waiting {
+            let is_strict = failure.is_none() && request.needs_check && request.accepted_loss == 0;
+            let refusal = outdated.as_ref().filter(|_| is_strict);
+            let _ = request.sender.send(MakePointResponse {
                 error_code: 0,
-                failure: failure.map(Failure::to_string).unwrap_or_default(),
-                time_ms: if has_point { self.latest.time_ms } else { 0 },
+                failure: failure.or(refusal).map(Failure::to_string).unwrap_or_default(),
+                time_ms: if has_point && refusal.is_none() {
+                    self.latest.time_ms
+                } else {
+                    0
+                },
                 generation: tier.generation(),
                 loss: self.loss().cloned(),
             });

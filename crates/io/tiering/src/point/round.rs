@@ -27,6 +27,8 @@ pub(super) struct Round {
     pub(super) pause: Duration,
     /// With a backlog, some partitions end too early for a point.
     pub(super) backlog_bytes: u64,
+    /// The number of partitions whose pieces may have records that their logs have removed.
+    pub(super) outdated: u32,
     /// The manifests of the point's snapshot.
     pub(super) manifests: Vec<MarkedManifest>,
     /// The partitions that have lost records since the previous round.
@@ -56,6 +58,7 @@ impl Round {
             try_join3(journals, self.snapshot(tier, &image), confirm(tier, &image, is_last)).await?;
         Ok(Self {
             backlog_bytes: replies.iter().map(|reply| reply.backlog_bytes).sum(),
+            outdated: replies.iter().map(|reply| reply.outdated).sum(),
             manifests: marked_manifests(&image),
             lost: replies.iter().flat_map(|reply| &reply.lost).cloned().collect(),
             is_last,

@@ -6,3 +6,4 @@ mod losses;
 mod reads;
 mod replacing;
 mod replica;
+mod rewriting;

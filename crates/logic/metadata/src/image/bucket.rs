@@ -5,7 +5,7 @@ use std::sync::Arc;
 use types::TopicIdPartition;
 
 use super::MetadataImage;
-use crate::proto::{BucketState, MetadataRecord, TierMark};
+use crate::proto::{BucketState, MetadataRecord, Rewrites, TierMark};
 use crate::record::{ReplayError, partition_from, uuid_bytes};
 
 impl TierMark {
@@ -23,6 +23,37 @@ impl TierMark {
     #[must_use]
     pub fn has_remote(&self) -> bool {
         self.start_offset < self.tiered_end
+    }
+
+    /// Whether the pieces may have records that a log with these rewrites has removed.
+    #[must_use]
+    pub fn is_outdated_by(&self, log: Rewrites) -> bool {
+        !self.manifest.is_empty() && log.is_ahead_of(self.rewrites)
+    }
+}
+
+impl Rewrites {
+    /// Whether a log with these rewrites may lack records that one with the `other` ones has.
+    #[must_use]
+    pub fn is_ahead_of(self, other: Option<Self>) -> bool {
+        self.shared_with(other) != self
+    }
+
+    /// What holds for a mix of the records of both logs.
+    #[must_use]
+    pub fn shared_with(self, other: Option<Self>) -> Self {
+        let other = other.unwrap_or_default();
+        Self {
+            compacted_below: self.compacted_below.min(other.compacted_below),
+            removal_horizon: self.removal_horizon.min(other.removal_horizon),
+            erasure: self.erasure.min(other.erasure),
+        }
+    }
+
+    /// The value for a field. It is absent without rewrites, as lower levels need it.
+    #[must_use]
+    pub fn stored(self) -> Option<Self> {
+        (self != Self::default()).then_some(self)
     }
 }
 

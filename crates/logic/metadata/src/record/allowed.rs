@@ -31,6 +31,8 @@ fn since(record: &Record) -> Level {
         Record::Partition(partition) if partition.grows.is_some() => Level::COPIES,
         Record::KeptTopic(topic) if topic.partitions.iter().any(|it| it.grows.is_some()) => Level::COPIES,
         Record::PartitionChange(change) if change.grows.is_some() => Level::COPIES,
+        Record::TierMark(mark) if mark.rewrites.is_some() => Level::REWRITES,
+        Record::KeptTopic(topic) if topic.marks.iter().any(|it| it.rewrites.is_some()) => Level::REWRITES,
         Record::ReplacedTopic(_) => Level::REPLACED_TOPICS,
         Record::ClusterIdentity(_)
         | Record::RegisterBroker(_)

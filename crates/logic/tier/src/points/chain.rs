@@ -1,6 +1,6 @@
 //! How one partition continues from a point to the next (POINT-2).
 
-use metadata::proto::TierMark;
+use metadata::proto::{Rewrites, TierMark};
 use metadata::record::uuid_bytes;
 use records::BatchHeader;
 use types::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicIdPartition, Uuid};
@@ -21,6 +21,8 @@ pub struct LeaderLog<'a> {
     pub end: Offset,
     /// Compaction may have removed tombstones and markers below this offset.
     pub removal_horizon: Offset,
+    /// What the log has removed from its segments.
+    pub rewrites: Rewrites,
     /// The mark in the point's snapshot.
     pub mark: Option<&'a TierMark>,
     /// Whether the mark's manifest is a prefix of this log.
@@ -87,13 +89,16 @@ impl PointPartition {
         });
         let is_same_log =
             self.leader_epoch == log.epoch.0 || (log.last_batch.is_some() && self.last_batch == log.last_batch);
-        let keeps_journals =
-            is_same_log && self.end_offset <= log.end.0 && horizon <= self.end_offset.max(self.removal_horizon);
+        let keeps_journals = is_same_log
+            && self.end_offset <= log.end.0
+            && horizon <= self.end_offset.max(self.removal_horizon)
+            && !log.rewrites.is_ahead_of(self.rewrites);
         let based = self.based_on(mark, log.start.min(log.end).0, keeps_journals);
         Self {
             removal_horizon: based.removal_horizon.max(horizon),
             mark_version: log.mark.map_or(0, |mark| mark.version),
             leader_epoch: log.epoch.0,
+            rewrites: log.rewrites.stored(),
             ..based
         }
     }
@@ -140,7 +145,7 @@ impl PointPartition {
         if let Some(first) = first.filter(|_| keeps_journals && fits) {
             next.rounds = self.rounds.iter().skip(first).copied().collect();
             next.end_offset = self.end_offset;
-            next.last_batch = self.last_batch;
+            (next.last_batch, next.rewrites) = (self.last_batch, self.rewrites);
             next.removal_horizon = next.removal_horizon.max(self.removal_horizon);
         }
         next

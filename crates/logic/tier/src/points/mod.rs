@@ -12,6 +12,8 @@
 //! - POINT-4: the maker of a complete point has seen each of its journals and manifests in its own bucket.
 //! - POINT-5: the schema registry's topic is cut after all other partitions. A schema is committed before a record names
 //!   it, so a complete point has the schemas of its records.
+//! - POINT-6: a point doesn't continue journals from before a rewrite of their log. It does without outdated pieces if it
+//!   can journal that log anew.
 
 mod assembly;
 mod chain;

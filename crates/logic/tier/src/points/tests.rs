@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use metadata::MetadataImage;
-use metadata::proto::{self, TierMark};
+use metadata::proto::{self, Rewrites, TierMark};
 use proptest::prelude::*;
 use records::{Batch, BatchBuilder, NewRecord};
 use types::{BrokerId, LeaderEpoch, MetadataOffset, Offset, TimestampMs};
@@ -86,6 +86,7 @@ impl World {
             start: Offset(self.start),
             end: Offset(self.end()),
             removal_horizon: Offset::ZERO,
+            rewrites: Rewrites::default(),
             mark: Some(&self.mark),
             continues_mark: self.log.starts_with(&self.pieces),
             last_batch: last.map(|bytes| LastBatch::from(&Batch::parse(bytes).unwrap().header)),
@@ -238,6 +239,25 @@ fn a_copy_is_dropped_if_compaction_has_removed_tombstones_above_it() {
     assert_eq!([kept(&world, 4), kept(&world, 5)], [(true, 10), (false, 0)]);
     world.mark.removal_horizon = 12;
     assert_eq!([kept(&world, 10), kept(&world, 11)], [(true, 10), (true, 4)]);
+}
+
+#[test]
+fn the_journals_begin_anew_once_after_their_log_was_rewritten() {
+    let mut world = copied();
+    let rewrites = Rewrites {
+        erasure: 1,
+        ..Rewrites::default()
+    };
+    let next = |world: &World| {
+        world.entry().continued_by(&LeaderLog {
+            rewrites,
+            ..world.leader_log()
+        })
+    };
+    let anew = next(&world);
+    assert!(anew.end_offset == anew.journal_offset && anew.end_offset < world.entry().end_offset);
+    world.point.partitions[0].rewrites = anew.rewrites;
+    assert_eq!(next(&world).end_offset, world.entry().end_offset);
 }
 
 #[test]

@@ -115,6 +115,12 @@ impl Snapshot {
     }
 }
 
+/// The whole batches in the segments of the log with this name.
+pub(crate) fn stored_batches(disk: &MemoryFileSystem, name: &str) -> Vec<Batch> {
+    let log = Snapshot::of(disk).log(name);
+    log.iter().flat_map(StoredLog::batches).cloned().collect()
+}
+
 impl StoredLog {
     /// The pieces from the log start offset on. Damage in deleted records needs no repair.
     pub(super) fn pieces_from(&self, start: Offset) -> &[Piece] {

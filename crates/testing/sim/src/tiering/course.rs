@@ -103,6 +103,7 @@ pub(crate) fn chaos(world: &mut World) -> Outcome {
             3 => world.pass_hours()?,
             4..8 if !plan.has_transactions => world.elect_uncleanly()?,
             8..12 if plan.copies => world.lose_all_disks()?,
+            12 if plan.copies => world.fall_quiet()?,
             _ => world.storm()?,
         }
     }

@@ -50,7 +50,7 @@ impl World {
         self.dice.random_range(1..=self.scenario.nodes)
     }
 
-    fn operator(&mut self) -> Administrator {
+    pub(super) fn operator(&mut self) -> Administrator {
         Administrator::without_ledger(Client::new(self.clients.clone(), self.seed()))
     }
 

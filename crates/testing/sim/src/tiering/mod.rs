@@ -5,12 +5,14 @@
 //! - `store`: the bucket and its faults.
 //! - `plan`: the settings of a run. `course`: its start and its end.
 //! - `episodes`, `losses`: what happens in between. The latter give up records: unclean elections and restores.
+//! - `erasure`: what compaction removes leaves the disks and the bucket.
 //! - `crew`, `probes`: the clients.
 //! - `watch`, `objects`, `points`: check the replicas and responses, the bucket's content, and each restore point.
 
 mod course;
 mod crew;
 mod episodes;
+mod erasure;
 mod losses;
 mod objects;
 mod plan;

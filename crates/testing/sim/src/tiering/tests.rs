@@ -75,6 +75,14 @@ fn the_sweeper_deletes_only_what_nothing_needs() {
 }
 
 #[test]
+fn the_old_values_of_a_quiet_topic_leave_the_disks_and_the_bucket() {
+    assert_breaks(Bug::CopyIgnoresRewrites, &["ERASE"], 1, |world| {
+        begin(world, true)?.run_for(2_000)?;
+        world.fall_quiet()
+    });
+}
+
+#[test]
 fn a_clean_election_needs_no_bucket() {
     assert_breaks(Bug::TierElectionNeedsBucket, &["TIER-5"], 1, |world| {
         begin(world, false)?.lose_bucket()

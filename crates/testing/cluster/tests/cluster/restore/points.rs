@@ -1,6 +1,6 @@
 //! Points on request: at a stop, and after a loss.
 
-use cluster::ClusterBuilder;
+use cluster::{ClusterBuilder, wait_until};
 
 use super::backup::{Backup, RESTORE, restart_with};
 use crate::mirrors::clients::ORDERS;
@@ -31,6 +31,33 @@ fn a_clean_stop_ends_with_a_point_even_after_the_controller_has_stopped() {
     restart_with(&mut site.0, RESTORE, "latest");
     site.0.wait_for_brokers(1, 60).unwrap();
     site.comes_to_have(ORDERS, "0:apple");
+}
+
+#[test]
+fn a_point_lacks_the_value_that_a_quiet_topic_has_compacted_away() {
+    let backup = Backup::new();
+    let mut site = on_request(&backup);
+    site.run("config alter broker --default -c log.cleaner.backoff.ms=100");
+    site.run("topic alter orders -c cleanup.policy=compact");
+    // The value is too small a part of the log to make the copy bloated.
+    let other = "x".repeat(2_000);
+    site.run(&format!("produce orders -k : customer:private other:{other}"));
+    site.run("topic alter orders -c max.compaction.lag.ms=200");
+    backup.objects_with("pieces", "private");
+    site.run("produce orders --tombstone customer");
+    let has_value = |site: &Site| site.run("consume orders --from-beginning -e").contains("private");
+    wait_until("the compaction", 60, || Ok((!has_value(&site)).then_some(()))).unwrap();
+    site.says("bucket point", "is complete");
+    site.0.kill9_all().unwrap();
+    for node in site.0.nodes() {
+        node.wipe().unwrap();
+        // The restored cluster must not compact the log itself.
+        node.set_property("log.cleaner.enable", "false").unwrap();
+    }
+    restart_with(&mut site.0, RESTORE, "latest");
+    site.0.wait_for_brokers(1, 60).unwrap();
+    site.comes_to_say("consume orders --from-beginning -e", &other);
+    assert!(!has_value(&site));
 }
 
 #[test]
