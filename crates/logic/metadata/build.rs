@@ -14,6 +14,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let files = [
         "metadata_records.proto",
         "controller.proto",
+        "audit.proto",
         "balance.proto",
         "balancer.proto",
         "bucket.proto",

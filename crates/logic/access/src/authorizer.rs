@@ -25,6 +25,9 @@ pub struct Action<'a> {
     pub resource: Resource<'a>,
 }
 
+/// The topic of the audit trail. It tells what all users do, so neither a wildcard nor a prefix gives access to it.
+pub const AUDIT_TOPIC: &str = "__klamm_audit";
+
 /// A resource name that is assumed to have no ACLs of its own. `authorize_any` uses it to test access to an arbitrary
 /// resource. Kafka's `authorizeByResourceType` uses the same name.
 const UNUSED_NAME: &str = "hardcode";
@@ -71,7 +74,31 @@ impl StandardAuthorizer {
         }) {
             literal.apply(acls, requester, operation, &mut verdict);
         }
+        if resource == Resource::topic(AUDIT_TOPIC) && !self.is_meant_for_trail(acls, requester, operation) {
+            return if verdict.is_allowed() {
+                Verdict::NoMatch
+            } else {
+                verdict
+            };
+        }
         verdict
+    }
+
+    /// Whether an ACL allows the operation on the audit trail by its name. A client that may describe the cluster needs
+    /// none to see the topic's health. Other clients don't see the topic, so their patterns don't subscribe to it.
+    #[cold]
+    fn is_meant_for_trail(&self, acls: &Acls, requester: Requester<'_>, operation: Operation) -> bool {
+        let mut named = Verdict::NoMatch;
+        if let Some(literal) = acls.tree(ResourceType::Topic).walk(AUDIT_TOPIC, |_| {}) {
+            literal.apply(acls, requester, operation, &mut named);
+        }
+        let describe = Action {
+            operation: Operation::Describe,
+            resource: Resource::CLUSTER,
+        };
+        named.is_allowed()
+            || matches!(operation, Operation::Describe | Operation::DescribeConfigs)
+                && self.decide(acls, requester, describe).is_allowed()
     }
 
     /// Whether the client may perform the operation on at least one resource of the type, existing or not. This check

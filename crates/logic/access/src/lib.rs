@@ -21,12 +21,14 @@ mod resource;
 mod rule;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod trail_tests;
 mod tree;
 mod verdict;
 
 pub use acl::{Acl, InvalidAcl, NAME_BYTES_MAX, PatternType, Permission, WILDCARD};
 pub use acls::{Acls, AclsVersion};
-pub use authorizer::{Action, Requester, StandardAuthorizer};
+pub use authorizer::{AUDIT_TOPIC, Action, Requester, StandardAuthorizer};
 pub use filter::{AclFilter, PatternFilter};
 pub use groups::{GROUP_NAME_BYTES_MAX, GROUPS_MAX, Groups, Memberships};
 pub use operation::Operation;

@@ -170,6 +170,8 @@ pub enum Bug {
     SchemaAnsweredBeforeCommit,
     /// A broker remembers for good that an id names no schema.
     SchemaMissIsCached,
+    /// A new leader of the audit trail's topic doesn't look at what its log has already.
+    AuditWriterIgnoresLog,
     /// One sync covers all of a file's unsynced bytes, and a call that takes 10 s fails its directory.
     LongSyncFailsDisk,
     /// A topic is replaced although a transaction is open in it, so the transaction's marker misses the log.

@@ -94,6 +94,8 @@ pub const DEFAULTS: &[DifferentDefault] = &[
 pub const OWN_KEYS: &[&str] = &[
     "cluster.id",
     "klamm.accept.metadata.loss",
+    "klamm.audit.enable",
+    "klamm.audit.interval.ms",
     "klamm.balance",
     "klamm.balance.bytes.per.second",
     "klamm.balance.dead.broker.ms",

@@ -69,6 +69,8 @@ impl Level {
     pub const USER_GROUPS: Self = Self(6);
     /// From this level on, the metadata has policies.
     pub const POLICIES: Self = Self(6);
+    /// From this level on, the cluster keeps an audit trail, and changes of schemas are events.
+    pub const AUDIT: Self = Self(6);
     /// From this level on, group coordinators ask leaders for log start offsets.
     pub const LOG_STARTS: Self = Self(6);
     /// `__consumer_offsets` has the partition count at which a group without commits began to read a topic.

@@ -9,6 +9,7 @@
 
 mod advertised;
 mod aside_log;
+pub mod audit;
 pub mod balance;
 mod broker_settings;
 pub mod cluster_time;

@@ -16,6 +16,10 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "How long a delegation token can be renewed.";
     "delegation.token.secret.key": Password = null, Any; ReadOnly Acts;
         "The secret that signs delegation tokens; the same on all nodes.";
+    "klamm.audit.enable": Boolean = "true", Any; ReadOnly Acts;
+        "Whether a node with an authorizer records logins, denials, changes, reads and writes in the topic __klamm_audit.";
+    "klamm.audit.interval.ms": Long = "3600000", AtLeast(1000); ReadOnly Acts;
+        "The time over which the audit trail sums repeated reads, writes, logins and denials. The first one is recorded at once.";
     "klamm.bootstrap.scram": Password = null, Any; ReadOnly Acts;
         "The SCRAM users of a new cluster, as SCRAM-SHA-512=[name=alice,password=secret], separated by commas. KLAMM_BOOTSTRAP_SCRAM_FILE names a file with the value.";
     "klamm.cluster.secret": Password = null, Any; ReadOnly Acts;

@@ -19,6 +19,8 @@ pub struct SecurityConfig {
     pub to_controllers: ClientSecurity,
     /// The authorizer's settings. With `None`, every client may do everything.
     pub authorizer: Option<AuthorizerConfig>,
+    /// `klamm.audit.interval.ms`. `None` without an authorizer, or with `klamm.audit.enable=false`.
+    pub audit_interval: Option<Duration>,
     /// The settings of delegation tokens. `None` if they are disabled.
     pub tokens: Option<TokenConfig>,
     /// `klamm.cluster.secret`, with which nodes prove to each other that they belong to the cluster.

@@ -31,6 +31,8 @@ impl SecurityConfig {
             trusted_subjects: view.list("klamm.oauth.trusted.subjects").value,
             ..Self::default()
         };
+        let is_audited = view.get("klamm.audit.enable", Reader::boolean) && config.authorizer.is_some();
+        config.audit_interval = is_audited.then_some(view.get("klamm.audit.interval.ms", Reader::milliseconds));
         for listener in listeners.broker.iter().chain(&listeners.controller) {
             let view = &mut view.of_listener(&listener.name);
             let is_secured = listener.protocol != SecurityProtocol::Plaintext;

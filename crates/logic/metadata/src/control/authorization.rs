@@ -12,12 +12,13 @@ use access::{
 };
 use types::{ErrorCode, TopicId};
 
+use super::requests::request_name;
 use super::{ApiError, ControlContext, ControlDefaults, Decision, decide_one};
 use crate::image::MetadataImage;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{
-    AlterConfigsItem, AlterConfigsResult, ConfigResourceType, ControlRequest, CreatePartitionsResult,
+    AlterConfigsItem, AlterConfigsResult, AuditRecord, ConfigResourceType, ControlRequest, CreatePartitionsResult,
     CreateTopicResult, DeleteTopicItem, DeleteTopicResult, Origin, TokenGroups,
 };
 use crate::record::uuid_from;
@@ -25,12 +26,16 @@ use crate::record::uuid_from;
 type Decided = Result<Decision<Response>, ApiError>;
 
 /// An action that the controller has denied. It is displayed as one line in the form of Kafka's audit log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Denial(String);
+#[derive(Debug, Clone, PartialEq)]
+pub struct Denial {
+    line: String,
+    /// For the audit trail.
+    pub record: AuditRecord,
+}
 
 impl fmt::Display for Denial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.chars().try_for_each(|letter| match letter.is_control() {
+        self.line.chars().try_for_each(|letter| match letter.is_control() {
             true => write!(f, "{}", letter.escape_default()),
             false => write!(f, "{letter}"),
         })
@@ -44,6 +49,8 @@ struct Permissions<'a> {
     principal: Principal,
     token_groups: Groups,
     host: IpAddr,
+    origin: &'a Origin,
+    request: &'static str,
     first_denial: Option<Denial>,
 }
 
@@ -64,7 +71,7 @@ pub(super) fn decide_authorized(
         }
         return (decide_one(image, request, context), None);
     };
-    match Permissions::new(authorizer, image, origin) {
+    match Permissions::new(authorizer, image, origin, request_name(kind)) {
         Ok(mut permissions) => (permissions.decide(kind, context), permissions.first_denial),
         Err(error) => (Err(error), None),
     }
@@ -77,7 +84,7 @@ pub fn authorize_voter_change(
     defaults: &ControlDefaults,
 ) -> (Result<(), ApiError>, Option<Denial>) {
     let authorizer = defaults.authorizer.as_ref();
-    match authorizer.map(|authorizer| Permissions::new(authorizer, image, origin)) {
+    match authorizer.map(|authorizer| Permissions::new(authorizer, image, origin, "ChangeVoters")) {
         Some(Ok(mut permissions)) => (
             permissions.check(Operation::Alter, Resource::CLUSTER),
             permissions.first_denial,
@@ -88,7 +95,12 @@ pub fn authorize_voter_change(
 }
 
 impl<'a> Permissions<'a> {
-    fn new(authorizer: &'a StandardAuthorizer, image: &'a MetadataImage, origin: &Origin) -> Result<Self, ApiError> {
+    fn new(
+        authorizer: &'a StandardAuthorizer,
+        image: &'a MetadataImage,
+        origin: &'a Origin,
+        request: &'static str,
+    ) -> Result<Self, ApiError> {
         let malformed = |_| ApiError::new(ErrorCode::InvalidRequest, "the client's address is malformed");
         Ok(Self {
             authorizer,
@@ -98,6 +110,8 @@ impl<'a> Permissions<'a> {
             },
             token_groups: TokenGroups::read(origin.token_groups.as_ref()),
             host: origin.host.parse().map_err(malformed)?,
+            origin,
+            request,
             first_denial: None,
         })
     }
@@ -198,14 +212,15 @@ impl<'a> Permissions<'a> {
             return Ok(());
         }
         let Resource { resource_type, name } = resource;
-        self.first_denial.get_or_insert_with(|| {
-            Denial(format!(
+        self.first_denial.get_or_insert_with(|| Denial {
+            record: AuditRecord::of_denial(self.request, Action { operation, resource }).by(self.origin),
+            line: format!(
                 "Principal = User:{:.NAME_BYTES_MAX$} is Denied operation = {} from host = {} on resource = \
                  {resource_type:?}:LITERAL:{name:.NAME_BYTES_MAX$} for a forwarded request based on rule {verdict}",
                 self.principal.name,
                 operation.name(),
                 self.host.to_canonical(),
-            ))
+            ),
         });
         let code = match resource_type {
             ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,

@@ -16,7 +16,7 @@ use types::ErrorCode;
 
 use super::audit::{AuditedChange, audited_changes};
 use super::authorization::{Denial, decide_authorized};
-use super::events::event_records;
+use super::events::{Changed, describe_request, event_records};
 use super::partitions::change_report::{ChangeReport, report_changes};
 use super::{ApiError, ControlContext, Decision, MutationAccount};
 use crate::image::MetadataImage;
@@ -138,16 +138,30 @@ pub fn decide_batch(
             check_level(&after, &decision.records)?;
             let kind = request.request.as_ref();
             let reports = kind.map_or_else(Vec::new, |kind| report_changes(kind, &decision.records, before, &after));
-            if context.defaults.keeps_events {
-                let events = event_records(request, &decision.records, &reports, (before, &after), context.now);
-                let with_events = own_bytes + events.iter().map(encoded_len).sum::<usize>();
-                // A request that fills a whole entry is carried out without its events (EVENT-1).
-                if check_fits(request, &decision, with_events).is_ok() {
-                    after.replay_all(&events).map_err(invalid)?;
-                    decision.records.extend(events);
-                    own_bytes = with_events;
-                }
+            let size = |records: &[MetadataRecord]| records.iter().map(encoded_len).sum::<usize>();
+            let described = describe_request(request, &decision.records, &reports, (before, &after));
+            let mut added = Vec::new();
+            if !decision.records.is_empty() {
+                let changed = Changed {
+                    request,
+                    described: &described,
+                    before,
+                    after: &after,
+                };
+                let fit = |audit: &[MetadataRecord]| check_fits(request, &decision, own_bytes + size(audit)).is_ok();
+                added = changed.audit_records(context, fit);
+                own_bytes += size(&added);
+                check_fits(request, &decision, own_bytes)?;
+                after.replay_all(&added).map_err(invalid)?;
             }
+            let events = event_records(request, described, &after, context.now);
+            // A request that fills a whole entry is carried out without its events (EVENT-1).
+            if context.defaults.keeps_events && check_fits(request, &decision, own_bytes + size(&events)).is_ok() {
+                after.replay_all(&events).map_err(invalid)?;
+                own_bytes += size(&events);
+                added.extend(events);
+            }
+            decision.records.extend(added);
             Ok((decision, own_bytes, after, reports))
         });
         match decision {
@@ -161,7 +175,10 @@ pub fn decide_batch(
                 }
                 // A request larger than `MAX_BATCH_BYTES` reaches this line only as the first request of its batch. If
                 // its records must be committed atomically, the whole batch becomes one Raft entry.
-                batch.whole |= own_bytes > MAX_BATCH_BYTES && is_whole_or_nothing(request);
+                // A client's change also stays with its audit records, if one entry can hold both (AUDITING-1).
+                let is_audited =
+                    request.origin.is_some() && after.audit().state().is_on && own_bytes <= MAX_ENTRY_BYTES;
+                batch.whole |= own_bytes > MAX_BATCH_BYTES && (is_whole_or_nothing(request) || is_audited);
                 batch.reports.extend(reports);
                 batch
                     .changes

@@ -87,6 +87,8 @@ pub struct ControlDefaults {
     pub authorizer: Option<StandardAuthorizer>,
     /// Whether the records of a decision are followed by its [events](crate::events).
     pub keeps_events: bool,
+    /// Whether the [audit trail](crate::audit) is on even if no broker reports to it.
+    pub keeps_audit: bool,
 }
 
 impl Default for ControlDefaults {
@@ -101,6 +103,7 @@ impl Default for ControlDefaults {
             undo: UndoSettings::default(),
             authorizer: None,
             keeps_events: false,
+            keeps_audit: false,
         }
     }
 }

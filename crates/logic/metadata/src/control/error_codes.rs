@@ -69,7 +69,7 @@ impl CreatePartitionsError {
         match self {
             Self::UnknownTopic => ErrorCode::UnknownTopicOrPartition,
             Self::Registry => ErrorCode::PolicyViolation,
-            Self::Duplicate | Self::CoordinatorTopic(_) => ErrorCode::InvalidRequest,
+            Self::Duplicate | Self::CoordinatorTopic(_) | Self::Audit => ErrorCode::InvalidRequest,
             Self::Assignment(_) | Self::NoAssignments | Self::WrongAssignments { .. } => {
                 ErrorCode::InvalidReplicaAssignment
             }
@@ -117,7 +117,7 @@ impl DeleteTopicError {
         match self {
             Self::UnknownName => ErrorCode::UnknownTopicOrPartition,
             Self::UnknownId => ErrorCode::UnknownTopicId,
-            Self::Registry | Self::Coordinators => ErrorCode::PolicyViolation,
+            Self::Registry | Self::Coordinators | Self::Audit => ErrorCode::PolicyViolation,
             Self::Invalid(_) => ErrorCode::InvalidRequest,
             Self::QuotaUsedUp(_) => ErrorCode::ThrottlingQuotaExceeded,
         }

@@ -4,7 +4,7 @@ use types::ErrorCode;
 
 use super::adopt_cluster::adopt_cluster;
 use super::balance::{balance, balancer_step, report_load};
-use super::events::report_events;
+use super::events::{audit_written, report_audit, report_events};
 use super::mirrors::{change_mirror, renew_mirror_epochs};
 use super::partitions::elect_leaders::elect_uncleanly;
 use super::partitions::store_deletions::store_deletions;
@@ -55,6 +55,17 @@ macro_rules! requests {
             }
         }
 
+        /// The request's name in the audit trail.
+        pub(super) fn request_name(request: &Request) -> &'static str {
+            match request {
+                $(Request::$kind(_) => stringify!($kind),)+
+            }
+        }
+
+        /// The name and the sender of each request.
+        #[cfg(test)]
+        pub(super) const REQUESTS: &[(&str, Sender)] = &[$((stringify!($kind), Sender::$sender)),+];
+
         fn decide(
             $image: &MetadataImage,
             request: &Request,
@@ -98,6 +109,8 @@ requests! {
     ReportLoad from Broker: report_load(image, request)?,
     ReportSizes from Broker: report_sizes(image, request)?,
     ReportEvents from Broker: report_events(image, request),
+    ReportAudit from Broker: report_audit(image, request, context.now),
+    AuditWritten from Broker: audit_written(image, request, context.now),
     AlterPartition from Broker: alter_partition(image, request, context)?,
     StoreDeletions from Broker: store_deletions(image, request, context)?,
     AllocateProducerIds from Broker: allocate_producer_ids(image, request)?,

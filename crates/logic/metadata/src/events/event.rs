@@ -4,9 +4,9 @@ use types::TimestampMs;
 
 use crate::proto::{ClusterEvent, EventKind};
 
-const TEXT_BYTES_MAX: usize = 512;
+pub(crate) const TEXT_BYTES_MAX: usize = 512;
 /// Enough for every topic's name.
-const NAME_BYTES_MAX: usize = 256;
+pub(crate) const NAME_BYTES_MAX: usize = 256;
 const PARTITIONS_MAX: usize = 3;
 
 impl ClusterEvent {
@@ -47,7 +47,8 @@ impl ClusterEvent {
         self.time_ms = time.0;
         self.partitions.truncate(PARTITIONS_MAX);
         shorten(&mut self.text, TEXT_BYTES_MAX);
-        for name in self.group.iter_mut().chain([&mut self.principal, &mut self.host]) {
+        let resources = self.topic.iter_mut().chain(&mut self.group);
+        for name in resources.chain([&mut self.principal, &mut self.host]) {
             shorten(name, NAME_BYTES_MAX);
         }
         self
@@ -61,7 +62,7 @@ pub fn partition_count(count: usize) -> String {
 }
 
 /// Removes the middle of a long text, because its end often names the resource.
-fn shorten(text: &mut String, bytes_max: usize) {
+pub(crate) fn shorten(text: &mut String, bytes_max: usize) {
     if text.len() > bytes_max {
         let half = (bytes_max - '…'.len_utf8()) / 2;
         let head = (0..=half).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);

@@ -95,8 +95,8 @@ fn is_visible(event: &ClusterEvent, may: &impl Fn(Operation, Resource<'_>) -> bo
     };
     match (event.topic.as_deref(), event.group.as_deref()) {
         (None, None) => may(operation, Resource::CLUSTER),
-        // An ACL may deny the whole name of a group that is shortened here.
-        (_, Some(group)) if group.contains('…') && !may(operation, Resource::CLUSTER) => false,
+        // An ACL may deny the whole name of a group or a subject that is shortened here.
+        (_, Some(name)) | (Some(name), _) if name.contains('…') && !may(operation, Resource::CLUSTER) => false,
         (topic, group) => {
             topic.is_none_or(|name| may(operation, Resource::topic(name)))
                 && group.is_none_or(|name| may(operation, Resource::group(name)))

@@ -10,4 +10,5 @@ mod list;
 
 pub use batch::{BATCH_EVENTS_MAX, EventBatch};
 pub use event::partition_count;
+pub(crate) use event::{NAME_BYTES_MAX, TEXT_BYTES_MAX, shorten};
 pub use list::{EventList, KIND_EVENTS_MAX};

@@ -14,6 +14,7 @@ use super::partition_set::PartitionSet;
 use super::security::SecurityImage;
 use super::shared_states::SharedStates;
 use super::{BrokerRegistration, ConfigMap, ConfigResource, PartitionRegistration, QuotaEntity, QuotaMap, TopicImage};
+use crate::audit::Outbox;
 use crate::events::EventList;
 use crate::levels::Level;
 
@@ -47,6 +48,7 @@ pub struct MetadataImage {
     pub(super) history: History,
     pub(super) kept: super::kept::KeptTopics,
     pub(super) events: EventList,
+    pub(super) audit: Outbox,
     pub(super) mirrors: MirrorsImage,
     pub(super) balancer: BalancerImage,
     pub(super) bucket: Option<Arc<crate::proto::BucketState>>,
@@ -100,6 +102,12 @@ impl MetadataImage {
     #[must_use]
     pub fn events(&self) -> &EventList {
         &self.events
+    }
+
+    /// The state of the audit trail, and the records that its topic may not have yet.
+    #[must_use]
+    pub fn audit(&self) -> &Outbox {
+        &self.audit
     }
 
     /// The restore that has created this cluster.

@@ -62,6 +62,18 @@ impl MetadataImage {
                 self.events.add(record);
                 Ok(())
             }
+            Record::AuditRecord(record) => {
+                self.audit.add(record);
+                Ok(())
+            }
+            Record::AuditState(record) => {
+                self.audit.set_state(*record);
+                Ok(())
+            }
+            Record::AuditSource(record) => {
+                self.audit.set_source(*record);
+                Ok(())
+            }
             Record::Config(record) => self.apply_config(record),
             Record::ProducerIds(record) => self.apply_producer_ids(record),
             Record::SchemaIds(record) => {
@@ -164,6 +176,7 @@ impl MetadataImage {
         self.check_broker(id, BrokerEpoch(record.broker_epoch))?;
         self.brokers.remove(&id);
         self.balancer.forget_broker(id);
+        self.audit.forget_source(id);
         Ok(())
     }
 

@@ -79,6 +79,7 @@ impl MetadataImage {
             .chain(self.balancer.to_records())
             .chain(self.bucket_records())
             .chain(self.events.all().cloned().map(MetadataRecord::from))
+            .chain(self.audit.to_records())
     }
 
     /// Builds the image at `offset` from the records of a snapshot.

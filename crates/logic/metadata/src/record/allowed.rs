@@ -6,7 +6,7 @@
 
 use crate::levels::Level;
 use crate::proto::metadata_record::Record;
-use crate::proto::{MetadataRecord, Partition};
+use crate::proto::{EventKind, MetadataRecord, Partition};
 
 impl MetadataRecord {
     /// Whether every node of a cluster at `level` understands this record with all its fields.
@@ -28,6 +28,8 @@ fn since(record: &Record) -> Level {
             Level::ELECTIONS
         }
         Record::UserDisconnection(_) => Level::DISCONNECTIONS,
+        Record::AuditRecord(_) | Record::AuditState(_) | Record::AuditSource(_) => Level::AUDIT,
+        Record::ClusterEvent(event) if event.kind() == EventKind::Schema => Level::AUDIT,
         Record::Partition(partition) if partition.grows.is_some() => Level::COPIES,
         Record::KeptTopic(topic) if topic.partitions.iter().any(|it| it.grows.is_some()) => Level::COPIES,
         Record::PartitionChange(change) if change.grows.is_some() => Level::COPIES,

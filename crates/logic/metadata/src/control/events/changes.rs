@@ -9,7 +9,9 @@ use crate::events::partition_count;
 use crate::image::{ConfigResource, MetadataImage};
 use crate::proto::control_request::Request;
 use crate::proto::metadata_record::Record;
-use crate::proto::{AccessControlEntry, ClusterEvent, Config, ConfigResourceType, EventKind, MetadataRecord};
+use crate::proto::{
+    AccessControlEntry, ClusterEvent, Config, ConfigResourceType, EventKind, MetadataRecord, MirrorState,
+};
 
 /// One event for each topic that gets new partitions, or whose replicas a client reassigns.
 pub(super) fn topic_events(
@@ -40,6 +42,32 @@ pub(super) fn topic_events(
         ClusterEvent::new(EventKind::Topic, text).of_topic(name)
     });
     events.collect()
+}
+
+/// One event for each topic that a client adds to a mirror, pauses, resumes or stops.
+pub(super) fn mirror_events(
+    records: &[MetadataRecord],
+    before: &MetadataImage,
+    after: &MetadataImage,
+) -> Vec<ClusterEvent> {
+    let event = |record: &MetadataRecord| {
+        let Some(Record::MirrorTopic(new)) = &record.record else {
+            return None;
+        };
+        let name = topic_name(after, &new.topic_id)?;
+        let old = before.topic(name).and_then(|topic| before.mirror_topic(topic.id));
+        let verb = match (old.map(|old| old.state()), new.state()) {
+            (old, new) if old == Some(new) => return None,
+            (None, _) => "started",
+            (_, MirrorState::Mirroring) => "resumed",
+            (_, MirrorState::Paused) => "paused",
+            (_, MirrorState::Stopping) => "began to stop",
+            (_, MirrorState::Stopped) => "stopped",
+        };
+        let text = format!("{verb} the mirroring of topic {name}");
+        Some(ClusterEvent::new(EventKind::Cluster, text).of_topic(name))
+    };
+    records.iter().filter_map(event).collect()
 }
 
 /// The event of a record that is a whole change by itself.

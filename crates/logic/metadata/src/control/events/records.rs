@@ -2,25 +2,31 @@
 
 use types::TimestampMs;
 
-use super::changes::{change_event, topic_events};
+use super::changes::{change_event, mirror_events, topic_events};
 use super::nodes::{node_events, partitions_event};
 use crate::control::audit::{balance_call, is_housekeeping, principal};
 use crate::control::{ChangeReport, Decision};
 use crate::events::EventBatch;
 use crate::image::MetadataImage;
 use crate::proto::control_request::Request;
+use crate::proto::metadata_record::Record;
 use crate::proto::{
     ClusterEvent, ControlRequest, EventKind, MetadataRecord, ReportEventsRequest, ReportEventsResponse,
 };
 
-/// The events that follow a request's `records`. A request that changes nothing has none.
-pub(in crate::control) fn event_records(
+/// An event, with the record that it describes if that is a whole change by itself.
+pub(in crate::control) struct Described<'a> {
+    pub(super) event: ClusterEvent,
+    pub(super) record: Option<&'a Record>,
+}
+
+/// All events of a request's `records`. A request that changes nothing has none.
+pub(in crate::control) fn describe_request<'a>(
     request: &ControlRequest,
-    records: &[MetadataRecord],
+    records: &'a [MetadataRecord],
     reports: &[ChangeReport],
     (before, after): (&MetadataImage, &MetadataImage),
-    now: TimestampMs,
-) -> Vec<MetadataRecord> {
+) -> Vec<Described<'a>> {
     let is_kept = !records.is_empty();
     let Some(kind) = request.request.as_ref().filter(|_| is_kept) else {
         return Vec::new();
@@ -30,16 +36,31 @@ pub(in crate::control) fn event_records(
     if !matches!(kind, Request::Restore(_)) {
         events.extend(topic_events(kind, records, before, after));
     }
-    if !is_housekeeping(request) {
-        events.extend(
-            records
-                .iter()
-                .filter_map(|record| change_event(record.record.as_ref()?, before)),
-        );
+    if request.origin.is_some() {
+        events.extend(mirror_events(records, before, after));
     }
-    events.extend(reports.iter().map(partitions_event));
+    let of_request = |event| Described { event, record: None };
+    let mut described: Vec<Described<'a>> = events.into_iter().map(of_request).collect();
+    if !is_housekeeping(request) {
+        described.extend(records.iter().filter_map(|record| {
+            let record = record.record.as_ref();
+            let event = change_event(record?, before)?;
+            Some(Described { event, record })
+        }));
+    }
+    described.extend(reports.iter().map(partitions_event).map(of_request));
+    described
+}
+
+/// The records for the first events of each kind. They follow those that lead to `after`.
+pub(in crate::control) fn event_records(
+    request: &ControlRequest,
+    described: Vec<Described<'_>>,
+    after: &MetadataImage,
+    now: TimestampMs,
+) -> Vec<MetadataRecord> {
     let mut batch = EventBatch::default();
-    for event in events {
+    for Described { event, .. } in described {
         batch.push(event);
     }
     let signed = batch.into_events().into_iter().map(|mut event| {

@@ -195,6 +195,8 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         | Request::ChangeBucket(_)
         | Request::ReportLoad(_)
         | Request::ReportEvents(_)
+        | Request::ReportAudit(_)
+        | Request::AuditWritten(_)
         | Request::Restore(_)
         | Request::Bootstrap(_) => "the metadata has changed".to_owned(),
     }

@@ -5,6 +5,7 @@ use types::{ErrorCode, MetadataOffset};
 
 use super::topics::restored_topics;
 use crate::control::adopt_cluster::{former_defaults, founding_marks};
+use crate::control::events::restored_trail;
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::levels::Level;
@@ -73,6 +74,7 @@ fn before_brokers(
     records.extend(copied(lost, Step::BeforeBrokers));
     records.extend(former_defaults(lost, context.defaults));
     records.extend(founding_marks());
+    records.extend(restored_trail(lost, &request.point, context.now));
     let missing_users = request.first_users.iter().filter(|user| {
         let mechanism = ScramMechanism::from_code(user.mechanism);
         mechanism.is_some_and(|mechanism| lost.scram_credential(&user.name, mechanism).is_none())
@@ -176,12 +178,15 @@ fn step_of(record: &Record) -> Option<Step> {
         | Record::BucketState(_)
         | Record::BalancerState(_)
         | Record::ProducerIds(_)
+        | Record::AuditRecord(_)
+        | Record::AuditState(_)
         | Record::Topic(_)
         | Record::Partition(_)
         | Record::TierMark(_) => None,
         // These end with the lost cluster (RESTORE-3).
         Record::RegisterBroker(_)
         | Record::HistoryMark(_)
+        | Record::AuditSource(_)
         | Record::ReplacedTopic(_)
         | Record::MoveNote(_)
         | Record::PinPartition(_)

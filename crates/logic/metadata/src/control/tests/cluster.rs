@@ -100,6 +100,9 @@ impl Cluster {
             account: MutationAccount::default(),
         };
         let batch = decide_batch(&self.image, requests, &mut context);
+        if let ([request], true) = (requests, self.image.partition_count() < 10) {
+            super::audit::assert_recorded(&self.image, request, &context);
+        }
         self.seed = seed;
         let before = self.image.clone();
         for record in &batch.records {

@@ -60,7 +60,7 @@ fn a_deletion_names_its_user_in_the_log_and_to_those_who_may_know() {
         origin: Some(Origin {
             user,
             host,
-            token_groups: None,
+            ..Origin::default()
         }),
         ..Request::DeleteTopics(deletion).into()
     }]);

@@ -24,7 +24,7 @@ fn origin(user: &str, host: &str) -> Origin {
     Origin {
         user,
         host,
-        token_groups: None,
+        ..Origin::default()
     }
 }
 

@@ -1,5 +1,6 @@
 //! Tests of the controller's decisions, on a cluster whose invariants are checked after every record.
 
+mod audit;
 mod balancer;
 mod balancer_choices;
 mod balancer_cluster;

@@ -1,6 +1,7 @@
 //! Rules for the topics in which coordinators store offsets, groups, transactions and the state of share groups. They
 //! refuse changes that would lose this state without an error.
 
+use crate::audit::{AUDIT_TOPIC, keep_records};
 use crate::image::ConfigMap;
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
@@ -24,9 +25,9 @@ fn required_configs(name: &str) -> &'static [(&'static str, &'static str)] {
 }
 
 /// Whether a coordinator stores its state in this topic. The hash of a key such as the group id, modulo the partition
-/// count, selects the partition. So the count must never change.
+/// count, selects the partition. So the count must never change. The topic of the audit trail has the same protection.
 pub(crate) fn is_coordinator_topic(name: &str) -> bool {
-    !required_configs(name).is_empty()
+    !required_configs(name).is_empty() || name == AUDIT_TOPIC
 }
 
 /// Keeps the cleanup that would lose state away from a coordinator's topic. A missing value is added, since the brokers'
@@ -35,6 +36,9 @@ pub(crate) fn is_coordinator_topic(name: &str) -> bool {
 /// # Errors
 /// The change sets another value than the required one.
 pub(crate) fn keep_state(name: &str, before: &ConfigMap, after: &mut ConfigMap) -> Result<(), String> {
+    if name == AUDIT_TOPIC {
+        return keep_records(after);
+    }
     for &(key, required) in required_configs(name) {
         match after.get(key) {
             None if key == RETENTION_BYTES => {}

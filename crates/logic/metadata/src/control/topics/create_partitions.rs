@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use types::{BrokerId, PartitionIndex};
 
+use crate::audit::AUDIT_TOPIC;
 use crate::control::balance::pin_created;
 use crate::control::partitions::partition_change::difference;
 use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas, partition_records};
@@ -34,6 +35,9 @@ pub enum CreatePartitionsError {
          their offsets and transactions would no longer be found"
     )]
     CoordinatorTopic(String),
+    /// The topic has the audit trail.
+    #[error("{AUDIT_TOPIC} keeps one partition, so that the audit trail has one order")]
+    Audit,
     /// The topic is the schema registry's.
     #[error("{}", PROTECTED)]
     Registry,
@@ -149,6 +153,9 @@ fn grow(
         .checked_sub(present)
         .and_then(|added| usize::try_from(added).ok());
     let added = added.filter(|added| *added > 0).ok_or(no_increase)?;
+    if item.name == AUDIT_TOPIC {
+        return Err(CreatePartitionsError::Audit);
+    }
     if is_coordinator_topic(&item.name) {
         return Err(CreatePartitionsError::CoordinatorTopic(item.name.clone()));
     }

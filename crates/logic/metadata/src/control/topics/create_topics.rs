@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use types::{BrokerId, TopicName};
 
+use crate::audit::{AUDIT_TOPIC, needs_topic};
 use crate::balance::Spread;
 use crate::control::balance::pin_created;
 use crate::control::configs::tiered_topics;
@@ -184,6 +185,10 @@ fn create(
 ) -> Result<Decision<CreateTopicResult>, CreateTopicError> {
     let name = TopicName::new(&item.name);
     check_name(image, &name, earlier)?;
+    if item.name == AUDIT_TOPIC && !(item.wait_for_replication && needs_topic(image)) {
+        let reason = format!("{AUDIT_TOPIC} is the topic of the audit trail, which the cluster creates itself");
+        return Err(CreateTopicError::InvalidName(reason));
+    }
     let mut configs = topic_configs(image, &name, &item.configs, context)?;
     keep_state(&item.name, &ConfigMap::new(), &mut configs).map_err(CreateTopicError::InvalidConfig)?;
     let assignments = if item.assignments.is_empty() {

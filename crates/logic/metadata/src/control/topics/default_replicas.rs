@@ -12,6 +12,7 @@ use types::{BrokerId, TopicIdPartition};
 
 use super::placement::candidates;
 use super::topic_rules::Budget;
+use crate::audit::AUDIT_TOPIC;
 use crate::broker_settings::{
     DEFAULT_FACTOR, OFFSETS_FACTOR, SHARE_STATE_FACTOR, SHARE_STATE_MIN_ISR, TRANSACTIONS_FACTOR, TRANSACTIONS_MIN_ISR,
 };
@@ -29,7 +30,7 @@ struct InternalTopic {
     min_isr_key: Option<&'static str>,
 }
 
-const INTERNAL_TOPICS: [InternalTopic; 4] = [
+const INTERNAL_TOPICS: [InternalTopic; 5] = [
     InternalTopic {
         name: "__consumer_offsets",
         factor_keys: &[OFFSETS_FACTOR],
@@ -44,6 +45,11 @@ const INTERNAL_TOPICS: [InternalTopic; 4] = [
         name: "__share_group_state",
         factor_keys: &[SHARE_STATE_FACTOR, OFFSETS_FACTOR],
         min_isr_key: Some(SHARE_STATE_MIN_ISR),
+    },
+    InternalTopic {
+        name: AUDIT_TOPIC,
+        factor_keys: &[OFFSETS_FACTOR],
+        min_isr_key: None,
     },
     InternalTopic {
         name: SCHEMAS_TOPIC,

@@ -8,6 +8,7 @@ use types::TopicId;
 
 use super::coordinator_topics::is_coordinator_topic;
 use super::kept_topics::entry_of;
+use crate::audit::AUDIT_TOPIC;
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
 use crate::image::{MetadataImage, TopicImage};
 use crate::proto::{DeleteTopicItem, DeleteTopicResult, DeleteTopicsRequest, DeleteTopicsResponse, RemoveTopic};
@@ -38,6 +39,9 @@ pub enum DeleteTopicError {
         "this internal topic holds the state of all groups or transactions; to erase that, run `klamm topic delete NAME --purge`"
     )]
     Coordinators,
+    /// The topic has the audit trail.
+    #[error("this internal topic holds the audit trail; to erase that, run `klamm topic delete NAME --purge`")]
+    Audit,
     /// The client has exceeded its `controller_mutation_rate` quota.
     #[error(transparent)]
     QuotaUsedUp(#[from] QuotaUsedUp),
@@ -101,6 +105,9 @@ pub fn delete_topics(
 pub fn check_deletable(image: &MetadataImage, name: &str) -> Result<(), DeleteTopicError> {
     if is_registrys(image, name) {
         return Err(DeleteTopicError::Registry);
+    }
+    if name == AUDIT_TOPIC {
+        return Err(DeleteTopicError::Audit);
     }
     if is_coordinator_topic(name) {
         return Err(DeleteTopicError::Coordinators);
