@@ -62,6 +62,9 @@ impl ControllerAdmins {
         });
         sockets.runtime.spawn(Arc::clone(&admins).follow_metadata());
         sockets.runtime.spawn(admins.clients.report_events());
+        if let Some(reports) = admins.clients.report_audit() {
+            sockets.runtime.spawn(reports);
+        }
         admins
     }
 

@@ -21,6 +21,7 @@ use tokio::sync::watch;
 use types::{BootId, BrokerEpoch, ClusterId};
 
 use crate::apis::{ApiState, AuditLog};
+use crate::audit::{report_audit, write_trail};
 use crate::clients::{ClientQuotas, ClientTelemetry, ClientUsage, Departures, watch_newcomers};
 use crate::context::{BrokerContext, NodeContext, Role};
 use crate::environment::BrokerEnvironment;
@@ -82,6 +83,7 @@ impl Broker {
             &controllers,
             &groups,
             environment.leader_calls(&shared),
+            &environment.security.audit,
         );
         let mirrors = Mirrors::new(
             config,
@@ -231,6 +233,12 @@ impl Broker {
     pub fn start_event_reports(&self) {
         let (shared, controllers) = (&self.context.shared, &self.context.controllers);
         tokio::spawn(replicas::report_events(Arc::clone(shared), Arc::clone(controllers)));
+    }
+
+    /// Starts to report this node's part of the audit trail, and to write the trail's topic.
+    pub fn start_audit(&self) {
+        tokio::spawn(report_audit(Arc::clone(&self.context.node)));
+        tokio::spawn(write_trail(Arc::clone(&self.context)));
     }
 
     /// Starts the work with the bucket, if there is one.

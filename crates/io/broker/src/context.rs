@@ -4,12 +4,13 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use access::StandardAuthorizer;
+use auditing::Use;
 use bytes::Bytes;
 use client::Dialer;
 use config::{BrokerDefaults, ServerConfig};
 use coordinators::{GroupCoordinator, TransactionCalls};
 use login::{Images, NodeSecurity};
-use metadata::MetadataImage;
+use metadata::{MetadataImage, TopicImage};
 use mirroring::Mirrors;
 use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
 use registry::Registry;
@@ -145,6 +146,15 @@ impl Deref for BrokerContext {
 }
 
 impl BrokerContext {
+    /// Counts a request's records for one topic. `None` is a topic that is unknown or forbidden.
+    #[inline]
+    pub(crate) fn count_produced(&self, client: &ClientConnection, topic: Option<&Arc<TopicImage>>, bytes: usize) {
+        self.usage.on_produce(client, topic.map(|topic| topic.id), bytes);
+        if let Some(topic) = topic {
+            client.count_use(&self.security.audit, Use::Write, topic.name.as_str(), bytes);
+        }
+    }
+
     /// Returns a function that yields this broker's current metadata image. The login code uses it to look up users.
     #[must_use]
     pub fn images(&self) -> Images {

@@ -3,6 +3,7 @@
 //! `network` passes requests to `apis`. Their handlers find all state in `context`, which `broker` builds.
 
 mod apis;
+mod audit;
 mod broker;
 mod clients;
 mod context;

@@ -85,6 +85,13 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
     features.extend(metadata::balance::log_dir_features(&config.defaults, &config.log_dirs));
     features.extend(metadata::schemas::registry_features(&config.security.registry));
     features.extend(metadata::setting_features(&config.defaults));
+    features.extend(
+        environment
+            .security
+            .audit
+            .is_on()
+            .then(metadata::audit::reporting_feature),
+    );
     RegisterBrokerRequest {
         broker_id: environment.config.node_id.0,
         incarnation_id: metadata::record::uuid_bytes(environment.new_uuid.new_uuid()),

@@ -6,6 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use auditing::Collector;
 use config::QuotaConfig;
 use metadata::control::{ConfigRules, ControlDefaults};
 use metadata::levels::Level;
@@ -42,6 +43,8 @@ pub struct ControllerConfig {
     pub first_features: Vec<FeatureLevel>,
     /// `delegation.token.expiry.check.interval.ms`, if delegation tokens are configured on this node.
     pub token_check_interval: Option<Duration>,
+    /// The node's part of the audit trail.
+    pub audit: Arc<Collector>,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
     /// Seed for random decisions, such as topic ids and replica placement.

@@ -158,7 +158,9 @@ impl Controller {
                 ..ChangeVotersReply::default()
             });
         }
-        denial.iter().for_each(log_denial);
+        if let Some(denial) = &denial {
+            log_denial(denial, &self.config.audit);
+        }
         Some(answer(error.code, &error.message))
     }
 }

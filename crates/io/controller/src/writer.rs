@@ -15,6 +15,7 @@
 
 use std::sync::Arc;
 
+use auditing::Collector;
 use metadata::control::{
     AuditedChange, BatchDecision, ChangeKind, ChangeReport, ControlContext, Denial, Loads, MutationAccount,
     decide_batch,
@@ -87,6 +88,7 @@ impl WriterHandle {
 struct Waiting {
     replies: Vec<oneshot::Sender<Answer>>,
     decision: BatchDecision,
+    audit: Arc<Collector>,
 }
 
 impl Waiting {
@@ -94,7 +96,9 @@ impl Waiting {
         if outcome.is_ok() {
             self.decision.reports.iter().for_each(log_changes);
             self.decision.changes.iter().for_each(log_audited);
-            self.decision.denials.iter().for_each(log_denial);
+            for denial in &self.decision.denials {
+                log_denial(denial, &self.audit);
+            }
         }
         let mut responses = self.decision.responses.into_iter();
         for reply in self.replies {
@@ -193,6 +197,7 @@ impl Writer {
             let waiting = Waiting {
                 replies: replies.drain(..decided).collect(),
                 decision,
+                audit: Arc::clone(&self.config.audit),
             };
             if outcome == Err(WriteFailure::Unknown) && waiting.decision.entries().len() == 1 {
                 // Wait for the outcome in a separate task, so that the writer can handle the next requests.
@@ -269,8 +274,9 @@ fn log_audited(change: &AuditedChange) {
     tracing::info!(subject, principal, host, "{event}");
 }
 
-/// Logs a denial under the target of the brokers' audit log.
-pub(crate) fn log_denial(denial: &Denial) {
+/// Logs a denial under the target of the brokers' audit log, and counts it in the audit trail.
+pub(crate) fn log_denial(denial: &Denial, audit: &Collector) {
+    audit.count(|| denial.record.clone());
     tracing::info!(target: "kafka.authorizer.logger", "{denial}");
 }
 

@@ -68,6 +68,7 @@ pub(crate) fn controller_config() -> ControllerConfig {
         first_users: crate::FirstUsers::new(&[], types::Uuid::nil),
         first_features: Vec::new(),
         token_check_interval: None,
+        audit: Arc::default(),
         session_timeout: Duration::from_secs(2),
         heartbeat_interval: Duration::from_millis(250),
         slow_round_trip: Duration::from_millis(150),

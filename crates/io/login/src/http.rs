@@ -53,7 +53,8 @@ impl SecuredListener {
         let mut attempt = Attempt::default();
         let login = async { contain(self.check_header(header, peer, images, &mut attempt)).await? };
         let outcome = self.pending_http.run(peer, login).await;
-        if outcome.is_ok() {
+        if let Ok(user) = &outcome {
+            self.audit_login(peer, &attempt, &user.principal);
             return outcome.ok();
         }
         // The report comes first, because a client that disconnects ends this future.

@@ -1,13 +1,15 @@
 //! The login on a listener with TLS, SASL or both.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use access::{Groups, Principal};
+use auditing::Collector;
 use bytes::Bytes;
 use futures::FutureExt as _;
+use metadata::proto::{AuditKind, AuditRecord, AuditResource};
 use sasl::Mechanism;
 use tls::Stream;
 use tls::panics::contain;
@@ -59,6 +61,7 @@ pub struct SecuredListener {
     pub(crate) pending_http: PendingLogins,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: LoginMetrics,
+    pub(crate) audit: Arc<Collector>,
 }
 
 /// A connection that has finished its login, with the peer's identity.
@@ -150,7 +153,9 @@ impl SecuredListener {
             contain(self.log_in(tcp, frame_bytes_max, images, api_versions, &mut attempt)).await?
         };
         let outcome = pending.run(peer.ip(), login).await;
-        self.report(peer, &attempt, outcome)
+        let accepted = self.report(peer, &attempt, outcome)?;
+        self.audit_login(peer.ip(), &attempt, &accepted.principal);
+        Some(accepted)
     }
 
     /// Waits for the peer's first bytes, and returns whether they look like a node's.
@@ -305,10 +310,33 @@ impl SecuredListener {
         // The reason may contain text that the client sent. It is logged as a string, so that control characters are
         // escaped.
         let log = |failure: Failure| {
-            tracing::info!(%address, %listener, %mechanism, user, reason = failure.to_string(),
-                "failed authentication");
+            let reason = failure.to_string();
+            tracing::info!(%address, %listener, %mechanism, user, reason, "failed authentication");
+            self.audit.count(|| {
+                let text = format!("failed to log in on {listener} with {mechanism}: {reason}");
+                let record = AuditRecord::new(AuditKind::FailedLogin, mechanism, text);
+                self.signed(record, address.ip(), user)
+            });
         };
         outcome.map_err(log).ok()
+    }
+
+    /// Counts a successful login in the audit trail.
+    pub(crate) fn audit_login(&self, peer: IpAddr, attempt: &Attempt, principal: &Principal) {
+        self.audit.count(|| {
+            let mechanism = attempt.mechanism.map_or("TLS", Mechanism::name);
+            let text = format!("logged in on {} with {mechanism}", self.name);
+            let record = AuditRecord::new(AuditKind::Login, mechanism, text);
+            self.signed(record, peer, Some(&principal.name))
+        });
+    }
+
+    fn signed(&self, record: AuditRecord, peer: IpAddr, user: Option<&str>) -> AuditRecord {
+        AuditRecord {
+            principal: user.map(|name| format!("User:{name}")).unwrap_or_default(),
+            host: peer.to_canonical().to_string(),
+            ..record.on(AuditResource::new("listener", &self.name))
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use access::StandardAuthorizer;
+use auditing::Collector;
 use client::Connector;
 use config::security::{ClusterSecret, ListenerSecurity, SaslLogin, Verifier};
 use config::{ConfigErrors, ServerConfig};
@@ -30,6 +31,8 @@ use crate::token_groups::GroupRules;
 pub struct NodeSecurity {
     /// The metrics of all listeners.
     pub metrics: LoginMetrics,
+    /// The node's part of the audit trail.
+    pub audit: Arc<Collector>,
     /// The nodes that refuse this node's login.
     pub failed_logins: FailedLogins,
     /// Calls the internal services of other nodes.
@@ -76,6 +79,9 @@ impl NodeSecurity {
             ..Self::default()
         };
         let security = &config.security;
+        if let Some(interval) = security.audit_interval {
+            node.audit = Arc::new(Collector::new(Arc::clone(clock), interval));
+        }
         for (name, listener) in &security.listeners {
             node.add_listener(config, name, listener, clock).await?;
         }
@@ -174,6 +180,7 @@ impl NodeSecurity {
             pending_http: PendingLogins::new(self.metrics.waiting(name)),
             clock: Arc::clone(clock),
             metrics: self.metrics.clone(),
+            audit: Arc::clone(&self.audit),
         };
         self.listeners.insert(name.to_owned(), Arc::new(listener));
         Ok(())

@@ -86,6 +86,7 @@ impl<P: Ports> BrokerRole<P> {
         broker.start_tier();
         broker.start_load_reports();
         broker.start_event_reports();
+        broker.start_audit();
         let state = session.state();
         session_runtime.spawn(session.run());
         Ok(Self {

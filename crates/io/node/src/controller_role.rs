@@ -114,6 +114,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
             unclean_leader_election_enable: config.defaults.get("unclean.leader.election.enable") == Some("true"),
             authorizer: environment.security.authorizer().cloned(),
             keeps_events: true,
+            keeps_audit: environment.security.audit.is_on(),
             undo: UndoSettings::of_node(&config.defaults),
             balance: BalanceSettings::of_node(&config.defaults),
         },
@@ -126,6 +127,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
         first_users: FirstUsers::new(&security.first_users, || ids.new_uuid()),
         first_features: config.quorum.first_features.iter().flat_map(first_levels).collect(),
         token_check_interval: security.tokens.as_ref().map(|tokens| tokens.expiry_check_interval),
+        audit: Arc::clone(&environment.security.audit),
         clock: Arc::clone(&environment.clock),
         seed: environment.entropy.controller_seed(),
     }

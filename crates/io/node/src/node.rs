@@ -6,6 +6,7 @@ use broker::whenever_closed;
 use config::ServerConfig;
 use controller::Controller;
 use controller::raft::{ControlRuntime, MetadataQuorum, RaftThreads, VoterAddress};
+use login::NodeSecurity;
 use rpc::{PeerIdentity, Plane};
 use tokio::time::sleep;
 
@@ -22,6 +23,7 @@ use crate::{controller_role, directories};
 #[derive(Debug)]
 pub struct Node<P: Ports> {
     ports: Arc<P>,
+    security: Arc<NodeSecurity>,
     controller: Option<Arc<Controller>>,
     voters: Vec<VoterAddress>,
     broker: Option<BrokerRole<P>>,
@@ -52,6 +54,7 @@ impl<P: Ports> Node<P> {
         };
         let mut node = Self {
             ports,
+            security: Arc::clone(&environment.security),
             controller: None,
             voters: voters(&config),
             broker: None,
@@ -135,9 +138,11 @@ impl<P: Ports> Node<P> {
     /// # Errors
     /// When no log directory could be closed.
     pub async fn stop(self) -> Result<(), NodeError> {
+        self.security.audit.prepare_close();
         if let Some(broker) = self.broker {
             broker.stop(&self.ports).await?;
         }
+        self.security.audit.close().await;
         if let Some(quorum) = self.controller.as_deref().map(Controller::quorum) {
             quorum.resign().await;
             quorum.shutdown().await;

@@ -45,6 +45,7 @@ impl Registry {
             target: target.to_owned(),
             body,
             user: None,
+            author: None,
         }))
     }
 

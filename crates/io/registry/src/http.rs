@@ -17,7 +17,8 @@ use http_server::{CertifiedUser, HttpListener, Peer, Refusal, is_fixed_host, rea
 use logging::RepeatedWarnings;
 use login::{HttpUser, Images, SecuredListener};
 use metadata::levels::Level;
-use rpc::proto::RegistryRequest;
+use metadata::proto::{AuditKind, AuditRecord, AuditResource};
+use rpc::proto::{RegistryAuthor, RegistryRequest};
 use subjects::{BODY_BYTES_MAX, Client};
 use tokio::time::Instant;
 
@@ -106,13 +107,25 @@ impl Entrance {
         };
         let target = head.uri.path_and_query().map_or("/", |it| it.as_str());
         let special = Client::of(|name| head.headers.get(name)?.to_str().ok());
+        let author = || {
+            let agent = head.headers.get(USER_AGENT).and_then(|it| it.to_str().ok());
+            RegistryAuthor {
+                principal: format!("User:{}", user.principal.name),
+                host: host.to_canonical().to_string(),
+                user_agent: format!("{:.300}", agent.unwrap_or_default()),
+            }
+        };
         let request = RegistryRequest {
             method: method.to_owned(),
             target: special.map_or_else(|| target.to_owned(), |client| client.add_to(target)),
             body,
             user: restricted,
+            author: (method != "GET").then(author),
         };
         let Answer { status, body } = self.registry.respond(request).await;
+        if status == 403 {
+            self.registry.audit.count(|| denial(author(), method, head.uri.path()));
+        }
         if status == 403 && self.denials.is_due(&user.principal.name, Instant::now()) {
             let (user, path) = (user.principal.name.as_str(), format!("{:.300}", head.uri.path()));
             tracing::info!(user, %host, method, path, "the schema registry denied a request");
@@ -152,6 +165,16 @@ impl Entrance {
             (None, None) => Principal::anonymous().into(),
         };
         Some((user, host))
+    }
+}
+
+fn denial(author: RegistryAuthor, method: &str, path: &str) -> AuditRecord {
+    let text = format!("was denied {method} {path} of the schema registry");
+    AuditRecord {
+        principal: author.principal,
+        host: author.host,
+        client_id: author.user_agent,
+        ..AuditRecord::new(AuditKind::Denial, method, text).on(AuditResource::new("path", path))
     }
 }
 

@@ -7,11 +7,12 @@ use std::time::Duration;
 use http_server::{Purpose, Refusal, Room};
 use metadata::schemas::awaits_schemas;
 use rpc::proto::{RegistryRequest, SchemaReply};
-use subjects::{Context, Permission, ReadOnly, Record, Request};
+use subjects::{Context, Permission, ReadOnly, Record, Request, SchemaChange};
 use tokio::time::Instant;
 use types::ErrorCode;
 
 use crate::cache::is_lookup_by_id;
+use crate::changes::Attempt;
 use crate::ids::{missing_gap, store};
 use crate::permissions::permissions;
 use crate::shard::{Shard, Snapshot};
@@ -25,6 +26,7 @@ pub(crate) struct Decided {
     pub(crate) records: Vec<Record>,
     pub(crate) reply: SchemaReply,
     registered_id: Option<i32>,
+    change: Option<SchemaChange>,
 }
 
 impl Registry {
@@ -44,7 +46,7 @@ impl Registry {
         // Most registrations find their schema, and needn't wait for other writers.
         let mut decided = self.decide(shard.acknowledged().await?, request, read_only).await?;
         if !decided.records.is_empty() {
-            let _turn = shard.writing.lock().await;
+            let turn = shard.writing.lock().await;
             while !decided.records.is_empty() {
                 let newest = shard.up_to(shard.status()?.log_end_offset).await?;
                 let now = self.replicas.shared().clock.now();
@@ -56,7 +58,21 @@ impl Registry {
                     shard.write(newest.end, vec![gap], now).await?;
                 } else {
                     let records = std::mem::take(&mut decided.records);
-                    decided.reply.offset = shard.write(newest.end, records, now).await?.0;
+                    let attempt = Attempt {
+                        registry: self,
+                        change: decided.change.take(),
+                        author: request.author.clone().unwrap_or_default(),
+                    };
+                    decided.reply.offset = match shard.write(newest.end, records, now).await {
+                        Ok(end) => end.0,
+                        Err(ErrorCode::RequestTimedOut) => return Err(ErrorCode::RequestTimedOut),
+                        Err(error) => {
+                            attempt.refused();
+                            return Err(error);
+                        }
+                    };
+                    drop(turn);
+                    attempt.committed().await;
                     return self.reply(decided).await;
                 }
             }
@@ -179,6 +195,7 @@ fn decide(
     };
     let decision = subjects::decide(&snapshot.state, parts(request), context);
     let registered_id = parts(request).registered_id(&decision);
+    let change = parts(request).change(&decision);
     let reply = SchemaReply {
         offset: snapshot.end.0,
         status: decision.status.into(),
@@ -189,6 +206,7 @@ fn decide(
     Decided {
         records: decision.records,
         registered_id,
+        change,
         reply,
     }
 }

@@ -14,6 +14,7 @@
 
 mod answer;
 mod cache;
+mod changes;
 mod front;
 mod http;
 mod ids;

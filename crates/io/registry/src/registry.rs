@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use auditing::Collector;
 use config::{MemoryShare, ServerConfig};
 use coordinators::{GroupCoordinator, LeaderCalls};
 use http_server::HttpMemory;
@@ -30,6 +31,7 @@ pub struct Registry {
     pub(crate) replicas: Arc<ReplicaManager>,
     pub(crate) controllers: Arc<ControllerClient>,
     pub(crate) groups: Arc<GroupCoordinator>,
+    pub(crate) audit: Arc<Collector>,
     pub(crate) calls: LeaderCalls<SchemaCall>,
     pub(crate) cache: Mutex<Cache>,
     pub(crate) threads: Arc<Semaphore>,
@@ -62,6 +64,7 @@ impl Registry {
         controllers: &Arc<ControllerClient>,
         groups: &Arc<GroupCoordinator>,
         calls: LeaderCalls<SchemaCall>,
+        audit: &Arc<Collector>,
     ) -> Arc<Self> {
         let node = Arc::clone(config);
         Arc::new(Self {
@@ -70,6 +73,7 @@ impl Registry {
             replicas: Arc::clone(replicas),
             controllers: Arc::clone(controllers),
             groups: Arc::clone(groups),
+            audit: Arc::clone(audit),
             calls,
             cache: Mutex::default(),
             threads: Arc::new(Semaphore::new(THREADS)),

@@ -43,6 +43,7 @@ pub use frame::{FrameError, FrameReader, FrameStep, NotKafka, SOCKET_REQUEST_MAX
 pub use kafka_protocol::{messages, protocol};
 pub use list_response::EncodedList;
 pub use metadata_response::{ancestry_of, encode_metadata_response, encode_metadata_topic};
+pub use own_tags::AUDIT_TAG;
 pub use own_tags::{
     ACTIVITY_TAG, ANCESTRY_TAG, BALANCE_TAG, CAVEAT_TAG, CUT_OFF_TAG, DISCONNECT_TAG, DRY_RUN_TAG, EVENTS_TAG,
     EXPECTED_TOPIC_TAG, FAILED_LOGINS_TAG, FINDINGS_TAG, HIDDEN_TOPICS_TAG, HORIZON_TAG, KEPT_TAG, MIRROR_TAG,

@@ -99,6 +99,10 @@ pub const SCHEMA_REGISTRY_TAG: i32 = 10_290;
 /// `EventsReply`.
 pub const EVENTS_TAG: i32 = 10_320;
 
+/// In a DescribeCluster request, this tag has an `AuditCall` of `proto/audit.proto`. In the response, its value is the
+/// `AuditReply`.
+pub const AUDIT_TAG: i32 = 10_750;
+
 /// In a DescribeConfigs request, this tag asks which values don't apply as they are shown. In the response, each such entry
 /// has the tag, and its value is the reason in UTF-8.
 pub const CAVEAT_TAG: i32 = 10_710;
@@ -174,6 +178,7 @@ own_calls! {
     SAVED_GROUPS_TAG in ListGroupsRequest: SavedGroupsCall => SavedGroupsReply,
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,
     EVENTS_TAG in DescribeClusterRequest: EventsCall => EventsReply,
+    AUDIT_TAG in DescribeClusterRequest: AuditCall => AuditReply,
     MISFITS_TAG in DescribeClusterRequest: MisfitsCall => MisfitsReply,
     POLICY_TAG in DescribeClusterRequest: PolicyCall => PolicyReply,
     DISCONNECT_TAG in DescribeClusterRequest: DisconnectCall => DisconnectReply,

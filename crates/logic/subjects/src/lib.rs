@@ -8,6 +8,7 @@ mod limits;
 mod store;
 
 pub use api::answer::Decision;
+pub use api::change::SchemaChange;
 pub use api::clients::Client;
 pub use api::permissions::Permission;
 pub use api::request::{Context, ReadOnly, Request};

@@ -11,12 +11,13 @@
 use std::sync::Arc;
 
 use access::{Acls, Action, Groups, Operation, Requester, Resource, ResourceType, Rule, StandardAuthorizer, Verdict};
-use metadata::proto::ConfigResourceType;
+use auditing::Use;
+use metadata::proto::{AuditRecord, ConfigResourceType};
 use types::ErrorCode;
 
 use super::audit_log::{AuditEntry, AuditLog, Purpose};
 use super::controller_call::ApiError;
-use super::table::rules;
+use super::table::{api_name, rules};
 use crate::clients::ClientConnection;
 use crate::context::NodeContext;
 
@@ -42,6 +43,14 @@ impl<'a> RequestAccess<'a> {
     /// The client may not perform the operation. The error code depends on the resource's type.
     pub(crate) fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ErrorCode> {
         if self.permits(Action { operation, resource }, Purpose::Named) {
+            // Topics are counted where their records flow.
+            let usage = match (operation, resource.resource_type) {
+                (Operation::Read, ResourceType::Group) => Use::Group,
+                (Operation::Write, ResourceType::TransactionalId) => Use::Transaction,
+                _ => return Ok(()),
+            };
+            self.client
+                .count_use(&self.node.security.audit, usage, resource.name, 0);
             Ok(())
         } else {
             Err(denial_code(resource.resource_type))
@@ -163,6 +172,10 @@ impl<'a> RequestAccess<'a> {
             verdict,
         };
         self.node.audit_log.record(self.node, &entry, purpose);
+        if matches!(purpose, Purpose::Named) && !verdict.is_allowed() {
+            let denial = || AuditRecord::of_denial(api_name(self.api_key), action).by(&self.client.origin());
+            self.node.security.audit.count(denial);
+        }
         verdict.is_allowed()
     }
 

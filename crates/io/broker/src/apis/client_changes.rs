@@ -1,9 +1,13 @@
-//! Logs and reports the changes that a client makes without the controller: deleted records, groups and offsets,
-//! and log levels.
+//! Tells the log, the events and the audit trail of the changes that a client makes without a metadata record.
+//!
+//! A change may take effect although its request times out, or is dropped with its connection. So a handler begins an
+//! [`Attempt`] first. Unless it ends with a clear answer, the audit trail gets a record with an unknown outcome.
 
 use client::SOFTWARE_NAME;
-use metadata::proto::{ClusterEvent, EventKind};
+use metadata::proto::{AuditRecord, ClusterEvent, EventKind};
+use types::ErrorCode;
 
+use super::table::api_name;
 use crate::clients::ClientConnection;
 use crate::context::NodeContext;
 
@@ -11,17 +15,59 @@ use crate::context::NodeContext;
 const ADMIN_CLIENT_ID: &str = "adminclient-";
 /// The most offsets that one event lists.
 const OFFSETS_MAX: usize = 6;
+/// The errors after which a change may still take effect.
+const UNDECIDED: [ErrorCode; 7] = [
+    ErrorCode::RequestTimedOut,
+    ErrorCode::CoordinatorNotAvailable,
+    ErrorCode::NotCoordinator,
+    ErrorCode::NotLeaderOrFollower,
+    ErrorCode::NotEnoughReplicasAfterAppend,
+    ErrorCode::KafkaStorageError,
+    ErrorCode::UnknownServerError,
+];
 
-/// The changes of one client.
+/// The changes of one request.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ClientChanges<'a> {
     node: &'a NodeContext,
     client: &'a ClientConnection,
+    api_key: i16,
+}
+
+/// One change. It borrows its names, because a request may have very many. Offsets come with their partitions.
+#[derive(Debug)]
+pub(super) enum Change<'a> {
+    Records {
+        topic: &'a str,
+        starts: Vec<(i32, i64)>,
+    },
+    Group(&'a str),
+    Offsets {
+        group: &'a str,
+        topic: &'a str,
+    },
+    Reset {
+        group: &'a str,
+        topic: &'a str,
+        targets: Vec<(i32, i64)>,
+    },
+    /// The logger, its node, and both levels.
+    LogLevel(String),
+    /// A rare change, which its handler describes.
+    Other(Box<ClusterEvent>),
+}
+
+/// A change whose outcome is open.
+#[derive(Debug)]
+#[must_use]
+pub(super) struct Attempt<'a> {
+    changes: ClientChanges<'a>,
+    change: Option<Change<'a>>,
 }
 
 impl<'a> ClientChanges<'a> {
-    pub(super) fn new(node: &'a NodeContext, client: &'a ClientConnection) -> Self {
-        Self { node, client }
+    pub(super) fn new(node: &'a NodeContext, client: &'a ClientConnection, api_key: i16) -> Self {
+        Self { node, client, api_key }
     }
 
     /// Whether the client is an operator's tool. Nothing else tells a reset from the commit of a consumer that has
@@ -31,58 +77,107 @@ impl<'a> ClientChanges<'a> {
             || client_id.is_some_and(|id| id.starts_with(ADMIN_CLIENT_ID))
     }
 
-    /// `starts` has each partition with its new log start offset.
-    pub(super) fn deleted_records(self, topic: &str, starts: &[(i32, i64)], client_id: Option<&str>) {
-        // Kafka Streams purges these topics twice a minute.
-        let is_routine = topic.ends_with("-repartition") && !self.is_tool(client_id);
-        if !starts.is_empty() && !is_routine {
-            let subject = format!("topic {topic} before {}", offsets(starts));
-            let event = ClusterEvent::new(EventKind::Records, format!("deleted the records of {subject}"));
-            self.note("deleted records", &subject, event.of_topic(topic));
+    /// Call it before the change can take effect.
+    pub(super) fn begin(self, change: impl Into<Change<'a>>) -> Attempt<'a> {
+        Attempt {
+            changes: self,
+            change: Some(change.into()),
         }
     }
 
-    pub(super) fn deleted_group(self, group: &str) {
-        let event = ClusterEvent::new(EventKind::Group, format!("deleted group {group}"));
-        self.note("deleted a group", group, event.of_group(group));
+    /// Notes a change that has taken effect. The fields are logged as strings, so that control characters are escaped.
+    pub(super) fn made(self, change: impl Into<Change<'a>>) {
+        let Described { action, subject, event } = self.describe(change.into());
+        let (principal, host) = (event.principal.as_str(), event.host.as_str());
+        tracing::info!(subject, principal, host, "{action}");
+        self.node.security.audit.change(self.record(&event));
+        self.node.shared.report_event(event);
     }
 
-    pub(super) fn deleted_offsets(self, group: &str, topic: &str) {
-        let subject = format!("group {group} in topic {topic}");
-        let event = ClusterEvent::new(EventKind::Group, format!("deleted offsets of {subject}"));
-        self.note("deleted offsets", &subject, event.of_group(group).of_topic(topic));
+    /// Counts a change that is too frequent for a record of its own, or for an event.
+    pub(super) fn routine(self, event: impl FnOnce() -> ClusterEvent) {
+        self.node.security.audit.count(|| self.record(&event()));
     }
 
-    /// `targets` has each partition with its new offset.
-    pub(super) fn reset_offsets(self, group: &str, topic: &str, targets: &[(i32, i64)]) {
-        if !targets.is_empty() {
-            let subject = format!("group {group} in topic {topic} to {}", offsets(targets));
-            let event = ClusterEvent::new(EventKind::Reset, format!("reset {subject}"));
-            self.note("reset offsets", &subject, event.of_group(group).of_topic(topic));
-        }
+    /// Waits until the audit trail has the changes. Call it before the response (AUDITING-1).
+    pub(super) async fn recorded(self) {
+        self.node.security.audit.recorded().await;
     }
 
-    pub(super) fn changed_log_level(self, logger: &str, old: &str, new: &str) {
-        let subject = format!("{logger} on node {} from {old} to {new}", self.node.shared.local);
-        let event = ClusterEvent::new(EventKind::Config, format!("changed the log level of {subject}"));
-        self.note("changed a log level", &subject, event);
+    fn record(self, event: &ClusterEvent) -> AuditRecord {
+        AuditRecord::of_event(api_name(self.api_key), event).by(&self.client.origin())
     }
 
-    /// Logs the fields as strings, so that control characters from clients are escaped.
-    fn note(self, action: &str, subject: &str, event: ClusterEvent) {
+    fn describe(self, change: Change<'_>) -> Described {
+        let (action, subject, mut event) = match change {
+            Change::Records { topic, starts } => {
+                let subject = format!("topic {topic} before {}", offsets(&starts));
+                let event = ClusterEvent::new(EventKind::Records, format!("deleted the records of {subject}"));
+                ("deleted records", subject, event.of_topic(topic))
+            }
+            Change::Group(group) => {
+                let event = ClusterEvent::new(EventKind::Group, format!("deleted group {group}"));
+                ("deleted a group", group.to_owned(), event.of_group(group))
+            }
+            Change::Offsets { group, topic } => {
+                let subject = format!("group {group} in topic {topic}");
+                let event = ClusterEvent::new(EventKind::Group, format!("deleted offsets of {subject}"));
+                ("deleted offsets", subject, event.of_group(group).of_topic(topic))
+            }
+            Change::Reset { group, topic, targets } => {
+                let subject = format!("group {group} in topic {topic} to {}", offsets(&targets));
+                let event = ClusterEvent::new(EventKind::Reset, format!("reset {subject}"));
+                ("reset offsets", subject, event.of_group(group).of_topic(topic))
+            }
+            Change::LogLevel(subject) => {
+                let event = ClusterEvent::new(EventKind::Config, format!("changed the log level of {subject}"));
+                ("changed a log level", subject, event)
+            }
+            Change::Other(event) => ("a client made a change", event.text.clone(), *event),
+        };
         let origin = self.client.origin();
-        let (principal, host) = (format!("User:{}", origin.user), origin.host);
-        tracing::info!(
-            subject,
-            principal = principal.as_str(),
-            host = host.as_str(),
-            "{action}"
-        );
-        self.node.shared.report_event(ClusterEvent {
-            principal,
-            host,
-            ..event
-        });
+        (event.principal, event.host) = (format!("User:{}", origin.user), origin.host);
+        Described { action, subject, event }
+    }
+}
+
+/// A change as the log and the events have it.
+struct Described {
+    action: &'static str,
+    subject: String,
+    event: ClusterEvent,
+}
+
+impl From<ClusterEvent> for Change<'_> {
+    fn from(event: ClusterEvent) -> Self {
+        Self::Other(Box::new(event))
+    }
+}
+
+impl Attempt<'_> {
+    /// Takes the results of the change's parts. Those of a reset are in the order of its targets.
+    pub(super) fn end(mut self, results: impl IntoIterator<Item = ErrorCode>) {
+        let results = Vec::from_iter(results);
+        if results.contains(&ErrorCode::None)
+            && let Some(mut change) = self.change.take()
+        {
+            if let Change::Reset { targets, .. } = &mut change {
+                let mut results = results.iter();
+                targets.retain(|_| results.next() == Some(&ErrorCode::None));
+            }
+            self.changes.made(change);
+        } else if !results.iter().any(|error| UNDECIDED.contains(error)) {
+            self.change = None;
+        }
+    }
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        let (changes, audit) = (self.changes, &self.changes.node.security.audit);
+        if let Some(change) = self.change.take().filter(|_| audit.is_on()) {
+            audit.change(changes.record(&changes.describe(change).event).uncertain());
+        }
     }
 }
 

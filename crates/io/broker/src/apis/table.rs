@@ -320,6 +320,10 @@ fn admit(api_key: i16, version: i16) -> Result<&'static ApiRow, DecodeError> {
 mod access_tests;
 
 #[cfg(test)]
+#[path = "audit_tests.rs"]
+mod audit_tests;
+
+#[cfg(test)]
 #[path = "reservation_tests.rs"]
 mod reservation_tests;
 

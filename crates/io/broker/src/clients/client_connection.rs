@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use access::{Groups, Principal, Requester};
+use auditing::{Collector, ConnectionUses, Use};
 use metadata::proto::{Origin, TokenGroups};
 use parking_lot::Mutex;
 use replicas::{DeferredRecords, Reservation};
@@ -31,6 +32,10 @@ pub struct ClientConnection {
     pub principal: Principal,
     /// The groups of the client's token.
     pub(crate) groups: ClientGroups,
+    /// The client id of the latest request that had one.
+    pub(crate) client_id: Mutex<String>,
+    /// The sums of the audit trail that the connection adds to.
+    uses: ConnectionUses,
     /// The user's last disconnection before the connection began.
     pub(crate) disconnected_at_ms: Option<i64>,
     /// Whether the client may manage delegation tokens. It must have authenticated, but not with a delegation token.
@@ -93,6 +98,8 @@ impl ClientConnection {
             port: peer.port(),
             principal: Principal::anonymous(),
             groups: ClientGroups::default(),
+            client_id: Mutex::default(),
+            uses: ConnectionUses::default(),
             disconnected_at_ms: None,
             may_use_tokens: false,
             id,
@@ -138,7 +145,14 @@ impl ClientConnection {
             user: self.principal.name.clone(),
             host: self.address.to_canonical().to_string(),
             token_groups: TokenGroups::of(&self.groups.of_token()),
+            client_id: self.client_id.lock().clone(),
         }
+    }
+
+    /// Counts a request in the audit trail.
+    #[inline]
+    pub(crate) fn count_use(&self, audit: &Collector, usage: Use, name: &str, bytes: usize) {
+        self.uses.count(audit, usage, name, bytes, || self.origin());
     }
 
     /// The user and client id by which quotas are looked up. The client id is a parameter because it may differ between

@@ -386,6 +386,7 @@ impl Connection {
     fn remember(&mut self, header: &RequestHeader, body: &Bytes) {
         if self.client_id != header.client_id && header.client_id.is_some() {
             self.client_id.clone_from(&header.client_id);
+            *self.client.client_id.lock() = format!("{:.300}", header.client_id.as_deref().unwrap_or_default());
         }
         remember_software(&self.client, header, body);
     }

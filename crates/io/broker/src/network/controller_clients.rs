@@ -24,6 +24,7 @@ use super::dispatcher::Dispatcher;
 use super::in_flight::DeepBytes;
 use super::turns::Turns;
 use crate::apis::{ApiFault, AuditLog, Handling, dispatch_on_controller};
+use crate::audit::report_audit;
 use crate::clients::ClientConnection;
 use crate::context::{ApiRequest, NodeContext, QuorumMember, Role};
 
@@ -89,6 +90,11 @@ impl ControllerClients {
             settings,
             next_id: AtomicU64::new(0),
         })
+    }
+
+    /// Reports the node's part of the audit trail, unless the node's broker does.
+    pub fn report_audit(&self) -> Option<BoxFuture<'static, ()>> {
+        (!self.node.config.roles.broker).then(|| report_audit(Arc::clone(&self.node)).boxed())
     }
 
     /// The limit of the memory for requests and responses.

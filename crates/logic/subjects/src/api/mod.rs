@@ -2,6 +2,7 @@
 
 pub(crate) mod answer;
 mod candidate;
+pub(crate) mod change;
 pub(crate) mod clients;
 mod compatibility;
 mod config;

@@ -29,7 +29,7 @@ pub enum Permission<'a> {
     AlterClusterConfigs,
 }
 
-fn topic_of(subject: &str) -> Option<&str> {
+pub(super) fn topic_of(subject: &str) -> Option<&str> {
     subject.strip_suffix("-value").or(subject.strip_suffix("-key"))
 }
 

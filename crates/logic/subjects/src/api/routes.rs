@@ -63,7 +63,7 @@ impl Request<'_> {
         }
     }
 
-    fn segments(&self) -> Vec<&str> {
+    pub(super) fn segments(&self) -> Vec<&str> {
         let path = self.path.trim_matches('/');
         path.strip_prefix("contexts/./")
             .unwrap_or(path)

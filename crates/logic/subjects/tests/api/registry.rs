@@ -39,6 +39,13 @@ impl Registry {
         };
         let decision = decide(&self.state, request, self.context);
         assert!(decision.records.is_empty() || (request.may_write() && decision.status == 200));
+        // Each route that has records describes them for the audit trail.
+        let change = request.change(&decision);
+        assert_eq!(change.is_some(), !decision.records.is_empty());
+        assert!(
+            change.is_none_or(|change| change.operation != "ChangeSchemas"),
+            "{line}"
+        );
         for record in decision.records {
             self.state.replay(&record.key, record.value.as_deref()).unwrap();
             self.log.push(record);

@@ -69,6 +69,9 @@ pub(crate) async fn alter(
             .run(move || security.reload_stores_at_once(&config, &image))
             .await;
     }
+    if own.iter().any(Option::is_some) {
+        node.security.audit.recorded().await;
+    }
     let mut others = merge_outcomes(checked, decided).into_iter();
     own.into_iter().filter_map(|it| it.or_else(|| others.next())).collect()
 }

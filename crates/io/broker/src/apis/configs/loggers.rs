@@ -10,7 +10,7 @@ use types::{BrokerId, ErrorCode};
 use wire::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use crate::apis::access::RequestAccess;
-use crate::apis::client_changes::ClientChanges;
+use crate::apis::client_changes::{Change, ClientChanges};
 use crate::apis::controller_call::{ApiError, Outcome};
 use crate::apis::exchange::text;
 use crate::context::{ApiRequest, NodeContext};
@@ -59,7 +59,8 @@ pub(super) fn alter(node: &NodeContext, request: &ApiRequest, item: &AlterConfig
     // All are logged first, because a change may turn these lines off.
     for LevelChange { logger, level } in &changes {
         let (old, new) = (loggers.level(logger).name, level.map_or("its default", |it| it.name));
-        ClientChanges::new(node, &request.client).changed_log_level(logger, old, new);
+        let subject = format!("{logger} on node {} from {old} to {new}", node.shared.local);
+        ClientChanges::new(node, &request.client, request.header.api_key).made(Change::LogLevel(subject));
     }
     for LevelChange { logger, level } in changes {
         loggers.set(logger, level);

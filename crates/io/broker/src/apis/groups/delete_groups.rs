@@ -11,23 +11,28 @@ use wire::messages::delete_groups_response::DeletableGroupResult;
 use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 
 use crate::apis::access::RequestAccess;
-use crate::apis::client_changes::ClientChanges;
+use crate::apis::client_changes::{Change, ClientChanges};
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
+    let changes = ClientChanges::new(&broker, &request.client, header.api_key);
     let body: DeleteGroupsRequest = decode(&header, request.body)?;
     let mut outcomes: HashMap<String, ErrorCode> = HashMap::new();
     let mut by_partition: BTreeMap<PartitionIndex, Vec<String>> = BTreeMap::new();
     let mut seen = HashSet::new();
     let mut named = body.groups_names;
     named.retain(|group| seen.insert(group.clone()));
+    let mut attempts = Vec::new();
     for group in &named {
         let permitted = access.check(Operation::Delete, Resource::group(&group.0));
         match permitted.and_then(|()| broker.groups.partition_of(&group.0)) {
-            Ok(partition) => by_partition.entry(partition).or_default().push(group.0.to_string()),
+            Ok(partition) => {
+                attempts.push((group.0.as_str(), changes.begin(Change::Group(&group.0))));
+                by_partition.entry(partition).or_default().push(group.0.to_string());
+            }
             Err(error) => {
                 outcomes.insert(group.0.to_string(), error);
             }
@@ -37,17 +42,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .into_iter()
         .map(|(partition, groups)| delete(&broker, partition, groups));
     outcomes.extend(join_all(asked).await.into_iter().flatten());
-    let results = named.into_iter().map(|group| {
-        let error = outcomes
-            .get(group.0.as_str())
-            .copied()
-            .unwrap_or(ErrorCode::UnknownServerError);
-        if error.is_none() {
-            ClientChanges::new(&broker, &request.client).deleted_group(&group.0);
-        }
+    let outcome = |group: &str| outcomes.get(group).copied().unwrap_or(ErrorCode::UnknownServerError);
+    for (group, attempt) in attempts {
+        attempt.end([outcome(group)]);
+    }
+    changes.recorded().await;
+    let results = named.iter().map(|group| {
         DeletableGroupResult::default()
-            .with_group_id(group)
-            .with_error_code(error.code())
+            .with_error_code(outcome(&group.0).code())
+            .with_group_id(group.clone())
     });
     let response = DeleteGroupsResponse::default().with_results(results.collect());
     respond(&header, &response)

@@ -11,7 +11,7 @@ use wire::messages::{self, OffsetCommitResponse};
 
 use super::group_answers::{check_not_late, commit_error, commit_origin, owned};
 use crate::apis::access::RequestAccess;
-use crate::apis::client_changes::ClientChanges;
+use crate::apis::client_changes::{Change, ClientChanges};
 use crate::apis::exchange::{Handled, decode, is_expected, respond, topic_name, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -33,8 +33,19 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     if !offsets.is_empty() {
         let group_id = body.group_id.0.to_string();
-        let changes = ClientChanges::new(&broker, &request.client);
+        let changes = ClientChanges::new(&broker, &request.client, header.api_key);
         let is_from_tool = body.generation_id_or_member_epoch < 0 && changes.is_tool(header.client_id.as_deref());
+        let of_tool = body.topics.iter().zip(&topics).filter(|_| is_from_tool);
+        let resets = Vec::from_iter(of_tool.map(|(asked, answered)| {
+            let pairs = asked.partitions.iter().zip(&answered.partitions);
+            let open = pairs.filter(|(_, result)| result.error_code == ErrorCode::None.code());
+            let targets = Vec::from_iter(open.map(|(it, _)| (it.partition_index, it.committed_offset)));
+            let (group, topic, count) = (group_id.as_str(), asked.name.0.as_str(), targets.len());
+            (
+                count,
+                (count > 0).then(|| changes.begin(Change::Reset { group, topic, targets })),
+            )
+        }));
         let asked = OffsetCommitRequest {
             api_version: header.api_version,
             group_id: group_id.clone(),
@@ -59,13 +70,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         for (position, partition) in open.enumerate() {
             partition.error_code = commit_error(&answer, position).code();
         }
-        if is_from_tool {
-            for (asked, answered) in body.topics.iter().zip(&topics) {
-                let pairs = asked.partitions.iter().zip(&answered.partitions);
-                let done = pairs.filter(|(_, result)| result.error_code == ErrorCode::None.code());
-                let targets: Vec<(i32, i64)> = done.map(|(it, _)| (it.partition_index, it.committed_offset)).collect();
-                changes.reset_offsets(&group_id, &asked.name.0, &targets);
+        let mut first = 0;
+        for (count, attempt) in resets {
+            if let Some(attempt) = attempt {
+                attempt.end((first..first + count).map(|position| commit_error(&answer, position)));
             }
+            first += count;
+        }
+        if is_from_tool {
+            changes.recorded().await;
         }
     }
     if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {

@@ -11,13 +11,14 @@ use wire::messages::{self, OffsetDeleteResponse};
 
 use super::group_answers::{ask, check_group, pick};
 use crate::apis::access::RequestAccess;
-use crate::apis::client_changes::ClientChanges;
+use crate::apis::client_changes::{Change, ClientChanges};
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
+    let changes = ClientChanges::new(&broker, &request.client, header.api_key);
     let body: messages::OffsetDeleteRequest = decode(&header, request.body)?;
     let permitted = |name: &TopicName| access.check(Operation::Read, Resource::topic(name.as_str()));
     let topics: Vec<TopicPartitions> = {
@@ -45,35 +46,44 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         group_id: body.group_id.0.to_string(),
         topics,
     };
-    let answer = match check_group(&access, Operation::Delete, &body.group_id) {
-        Ok(()) => {
-            let request = GroupRequest::OffsetDelete(asked);
-            ask(&broker, &body.group_id.0, request, pick!(OffsetDelete)).await
-        }
+    let outcomes = match check_group(&access, Operation::Delete, &body.group_id) {
+        Ok(()) => delete(&broker, changes, asked).await,
         Err(error) => Err(error),
     };
-    let response = match answer {
-        Ok(answer) if answer.error.is_none() => {
-            let outcomes: HashMap<(TopicName, PartitionIndex), ErrorCode> = answer
-                .partitions
-                .into_iter()
-                .map(|result| ((result.topic, result.partition), result.error))
-                .collect();
-            OffsetDeleteResponse::default().with_topics(to_response(&body, &outcomes, permitted))
-        }
-        Ok(answer) => OffsetDeleteResponse::default().with_error_code(answer.error.code()),
+    let response = match outcomes {
+        Ok(outcomes) => OffsetDeleteResponse::default().with_topics(to_response(&body, &outcomes, permitted)),
         Err(error) => OffsetDeleteResponse::default().with_error_code(error.code()),
     };
-    for topic in &response.topics {
-        if topic
-            .partitions
-            .iter()
-            .any(|it| it.error_code == ErrorCode::None.code())
-        {
-            ClientChanges::new(&broker, &request.client).deleted_offsets(&body.group_id.0, &topic.name.0);
-        }
-    }
     respond(&header, &response)
+}
+
+async fn delete(
+    broker: &BrokerContext,
+    changes: ClientChanges<'_>,
+    asked: OffsetDeleteRequest,
+) -> Result<HashMap<(TopicName, PartitionIndex), ErrorCode>, ErrorCode> {
+    let group = asked.group_id.as_str();
+    let attempts = asked.topics.iter().map(|it| it.topic.as_str());
+    let attempts = Vec::from_iter(attempts.map(|topic| changes.begin(Change::Offsets { group, topic })));
+    let request = GroupRequest::OffsetDelete(asked.clone());
+    let outcomes = ask(broker, group, request, pick!(OffsetDelete))
+        .await
+        .and_then(|answer| {
+            let results = answer.partitions.into_iter();
+            let by_place = results.map(|result| ((result.topic, result.partition), result.error));
+            match answer.error {
+                ErrorCode::None => Ok(by_place.collect::<HashMap<_, _>>()),
+                error => Err(error),
+            }
+        });
+    for (attempt, TopicPartitions { topic, partitions }) in attempts.into_iter().zip(&asked.topics) {
+        attempt.end(partitions.iter().filter_map(|index| match &outcomes {
+            Ok(outcomes) => outcomes.get(&(topic.clone(), *index)).copied(),
+            Err(error) => Some(*error),
+        }));
+    }
+    changes.recorded().await;
+    outcomes
 }
 
 /// Builds the results per partition. A partition that is missing in `outcomes` wasn't sent to the coordinator, because

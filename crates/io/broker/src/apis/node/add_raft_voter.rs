@@ -37,7 +37,7 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
         origin: Some(request.client.origin()),
         ..ChangeVotersCall::default()
     };
-    match change_voters(&node, body.cluster_id.as_deref(), change, body.timeout_ms).await {
+    match change_voters(&node, &request, body.cluster_id.as_deref(), change, body.timeout_ms).await {
         Ok(()) => respond(&request.header, &AddRaftVoterResponse::default()),
         Err(refused) => refuse(&request, &refused),
     }

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use metadata::proto::{ClusterEvent, EventKind};
 use types::{ErrorCode, PartitionIndex};
 use wire::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
@@ -14,28 +15,47 @@ use wire::messages::alter_replica_log_dirs_response::{
 use wire::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName};
 use wire::{POINT_TAG, SET_ASIDE_TAG, SKIP_DAMAGE_TAG};
 
+use crate::apis::client_changes::ClientChanges;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::apis::own_calls::{make_point, set_aside_logs, skip_damage};
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+    let changes = ClientChanges::new(&broker, &request.client, request.header.api_key);
+    let handled = alter(&broker, &request, changes).await;
+    changes.recorded().await;
+    handled
+}
+
+async fn alter(broker: &Arc<BrokerContext>, request: &ApiRequest, changes: ClientChanges<'_>) -> Handled {
     let body: AlterReplicaLogDirsRequest = decode(&request.header, request.body.clone())?;
     if let Some(call) = body.unknown_tagged_fields.get(&SET_ASIDE_TAG) {
-        let reply = set_aside_logs::handle(&broker, &request.client, call.clone()).await;
+        let reply = set_aside_logs::handle(broker, &request.client, changes, call.clone()).await;
         return respond(&request.header, &set_aside_logs::response(reply));
     }
     if let Some(call) = body.unknown_tagged_fields.get(&SKIP_DAMAGE_TAG) {
-        return respond(&request.header, &skip_damage::handle(&broker, call.clone()).await);
+        return respond(
+            &request.header,
+            &skip_damage::handle(broker, changes, call.clone()).await,
+        );
     }
     if let Some(call) = body.unknown_tagged_fields.get(&POINT_TAG) {
-        return respond(&request.header, &make_point::handle(&broker, call.clone()).await);
+        return respond(
+            &request.header,
+            &make_point::handle(broker, changes, call.clone()).await,
+        );
     }
-    answer(&request, |topic, partition, path| {
+    answer(request, |topic, partition, path| {
         let Some(to) = broker.replicas.logs().position(path) else {
             return ErrorCode::LogDirNotFound;
         };
         let moved = broker.replicas.alter_directory(&topic.0, PartitionIndex(partition), to);
+        if moved.is_ok() {
+            let (name, id) = (topic.0.as_str(), broker.shared.local);
+            let text = format!("moved {name}-{partition} to {path} on broker {id}");
+            changes.made(ClusterEvent::new(EventKind::Topic, text).of_topic(name));
+        }
         moved.err().unwrap_or(ErrorCode::None)
     })
 }

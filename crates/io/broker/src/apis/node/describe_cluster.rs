@@ -18,6 +18,7 @@ use wire::{
 
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::own_calls::audit_call;
 use crate::apis::own_calls::{
     activity_call, balance_call, disconnect_call, dry_run_call, events_call, kept_call, mirror_call, misfits_call,
     policy_call, usage_call, user_groups_call,
@@ -50,6 +51,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if let Some(call) = body.unknown_tagged_fields.get(&USER_GROUPS_TAG) {
         let response = user_groups_call::handle(&broker, &request.client, access, call.clone()).await;
         return respond(&header, &response);
+    }
+    if body.unknown_tagged_fields.contains_key(&wire::AUDIT_TAG) {
+        return respond(&header, &audit_call::handle(&broker, &access));
     }
     if let Some(call) = body.unknown_tagged_fields.get(&EVENTS_TAG) {
         return respond(

@@ -19,7 +19,7 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
         origin: Some(request.client.origin()),
         ..ChangeVotersCall::default()
     };
-    match change_voters(&node, body.cluster_id.as_deref(), change, DEFAULT_TIMEOUT_MS).await {
+    match change_voters(&node, &request, body.cluster_id.as_deref(), change, DEFAULT_TIMEOUT_MS).await {
         Ok(()) => respond(&request.header, &RemoveRaftVoterResponse::default()),
         Err(refused) => refuse(&request, &refused),
     }

@@ -49,7 +49,7 @@ async fn unregister(node: &NodeContext, request: &ApiRequest, id: i32) -> Outcom
             origin: Some(request.client.origin()),
             ..ChangeVotersCall::default()
         };
-        match change_voters(node, None, change, DEFAULT_TIMEOUT_MS).await {
+        match change_voters(node, request, None, change, DEFAULT_TIMEOUT_MS).await {
             Err(refused) if refused.code != ErrorCode::VoterNotFound => return Err(refused),
             Ok(()) | Err(_) => {}
         }

@@ -1,6 +1,7 @@
 //! The handlers of Klamm's own administration calls. [`wire::OwnCall`] names the request of Kafka that carries each.
 
 pub(super) mod activity_call;
+pub(super) mod audit_call;
 pub(super) mod balance_call;
 pub(super) mod disconnect_call;
 pub(super) mod dry_run_call;

@@ -4,7 +4,9 @@ use bytes::Bytes;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::set_aside_call::Call;
-use metadata::proto::{Message, ReplacedTopic, RescueTopicRequest, SetAsideCall, SetAsideReply};
+use metadata::proto::{
+    ClusterEvent, EventKind, Message, ReplacedTopic, RescueTopicRequest, SetAsideCall, SetAsideReply,
+};
 use metadata::record::uuid_from;
 use metadata::schemas::{SCHEMAS_TOPIC, has_registry};
 use replicas::RescueError;
@@ -12,14 +14,16 @@ use types::{ErrorCode, MetadataOffset, TopicId, TopicName};
 use wire::OwnCall as _;
 use wire::messages::AlterReplicaLogDirsResponse;
 
+use crate::apis::client_changes::ClientChanges;
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, error_code, forwarded, wait};
 use crate::apis::topics::auto_create;
 use crate::clients::ClientConnection;
 use crate::context::BrokerContext;
 
-pub(crate) async fn handle(
+pub(in crate::apis) async fn handle(
     broker: &BrokerContext,
     client: &ClientConnection,
+    changes: ClientChanges<'_>,
     call: Bytes,
 ) -> Result<SetAsideReply, ApiError> {
     let invalid = |what: &str| ApiError::new(ErrorCode::InvalidRequest, format!("the {what} is malformed"));
@@ -51,7 +55,14 @@ pub(crate) async fn handle(
             let topic_id = TopicId(uuid_from(&logs.topic_id).map_err(|_| invalid("topic id"))?);
             replicas.claim_set_aside(&logs.paths, topic_id).await.map_err(refusal)?;
         }
-        Call::Discard(logs) => replicas.discard_set_aside(&logs.paths).await.map_err(refusal)?,
+        Call::Discard(logs) => {
+            let (id, paths) = (broker.shared.local, logs.paths.join(", "));
+            let text = format!("discarded logs that broker {id} had set aside: {paths}");
+            let attempt = changes.begin(ClusterEvent::new(EventKind::Deletion, text));
+            let discarded = replicas.discard_set_aside(&logs.paths).await.map_err(refusal);
+            attempt.end([discarded.as_ref().map_or_else(|error| error.code, |()| ErrorCode::None)]);
+            discarded?;
+        }
         Call::RescueTopic(request) => {
             return pass_on(broker, client, Request::RescueTopic(completed(broker, request))).await;
         }

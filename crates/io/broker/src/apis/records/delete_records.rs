@@ -13,7 +13,7 @@ use metadata::TopicImage;
 use metadata::control::ONLY_COMPACTED;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
-use metadata::proto::{StoreDeletionsRequest, UnconfirmedDeletion};
+use metadata::proto::{ClusterEvent, EventKind, StoreDeletionsRequest, UnconfirmedDeletion};
 use metadata::schemas::{PROTECTED, is_registrys};
 use replicas::{DeleteRecordsError, KafkaError, Partition};
 use tokio::time::Instant;
@@ -23,7 +23,7 @@ use wire::messages::delete_records_response::{DeleteRecordsPartitionResult, Dele
 use wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
 use crate::apis::access::RequestAccess;
-use crate::apis::client_changes::ClientChanges;
+use crate::apis::client_changes::{Change, ClientChanges};
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, timeout, topic_name};
 use crate::apis::is_internal;
@@ -38,6 +38,7 @@ const WAIT_MIN: Duration = Duration::from_secs(1);
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
+    let changes = ClientChanges::new(&broker, &request.client, header.api_key);
     let body: DeleteRecordsRequest = decode(&header, request.body)?;
     let mut seen = HashSet::new();
     let mut asked = body.topics;
@@ -66,11 +67,16 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .iter()
             .filter_map(|(index, deleted)| deleted.as_ref().ok().map(|(_, before)| (*index, before.0)))
             .collect();
-        ClientChanges::new(&broker, &request.client).deleted_records(
-            name.as_str(),
-            &starts,
-            header.client_id.as_deref(),
-        );
+        if !starts.is_empty() {
+            let topic = name.as_str();
+            // Kafka Streams purges these topics twice a minute.
+            if topic.ends_with("-repartition") && !changes.is_tool(header.client_id.as_deref()) {
+                let text = format!("deleted records of topic {topic}");
+                changes.routine(|| ClusterEvent::new(EventKind::Records, text).of_topic(topic));
+            } else {
+                changes.made(Change::Records { topic, starts });
+            }
+        }
         begun.push((topic.name, partitions));
     }
     let mut topics = Vec::with_capacity(begun.len());
@@ -105,6 +111,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 .with_partitions(results),
         );
     }
+    changes.recorded().await;
     respond(&header, &DeleteRecordsResponse::default().with_topics(topics))
 }
 

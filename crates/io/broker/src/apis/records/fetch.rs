@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use access::{Operation, Resource};
+use auditing::Use;
 use metadata::MetadataImage;
 use partition::IsolationLevel;
 use tokio::time::Instant;
@@ -138,10 +139,14 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 /// Updates the topics' counters, with one lookup for all adjacent partitions of a topic.
 fn count_by_topic(broker: &BrokerContext, client: &ClientConnection, image: &MetadataImage, answers: &Answers) {
     for of_topic in answers.chunk_by(|(left, _), (right, _)| left.id == right.id && left.name == right.name) {
-        if let Ok(topic) = fetch_response::find_topic(image, &of_topic[0].0)
-            && let Some(traffic) = broker.shared.metrics.topics.get(topic.id)
-        {
-            let bytes = of_topic.iter().map(|(_, answer)| answer.records_bytes()).sum();
+        let Ok(topic) = fetch_response::find_topic(image, &of_topic[0].0) else {
+            continue;
+        };
+        let bytes = of_topic.iter().map(|(_, answer)| answer.records_bytes()).sum();
+        if bytes > 0 {
+            client.count_use(&broker.security.audit, Use::Read, topic.name.as_str(), bytes);
+        }
+        if let Some(traffic) = broker.shared.metrics.topics.get(topic.id) {
             broker.usage.on_fetch(client, topic.id, bytes);
             traffic.on_fetch(
                 of_topic

@@ -225,8 +225,8 @@ impl BatchAppender<'_> {
         let image = self.broker.shared.image.load();
         let found = self.find(&image, &data);
         let batches = data.partition_data.iter().filter_map(|part| part.records.as_ref());
-        let (id, bytes) = (found.as_ref().ok().map(|topic| topic.id), batches.map(Bytes::len).sum());
-        self.broker.usage.on_produce(self.gate.client, id, bytes);
+        let (topic, bytes) = (found.as_ref().ok().copied(), batches.map(Bytes::len).sum());
+        self.broker.count_produced(self.gate.client, topic, bytes);
         let partitions = data.partition_data.into_iter().map(|part| {
             let index = PartitionIndex(part.index);
             let id = found.as_ref().ok().map(|topic| TopicIdPartition {

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use auditing::Use;
 use queues::{FetchLimits, OPENING_EPOCH, PartitionRecords, SessionTurn};
 use share::{AckBatch, AcquireMode};
 use tokio::time::{Instant, sleep_until};
@@ -135,6 +136,12 @@ async fn fetch_within_quota(
     for of_topic in fetched.chunk_by(|left, right| left.id.topic_id == right.id.topic_id) {
         let bytes = of_topic.iter().map(PartitionRecords::size_bytes).sum();
         broker.usage.on_fetch(&request.client, of_topic[0].id.topic_id, bytes);
+        let (audit, id) = (&broker.security.audit, of_topic[0].id.topic_id);
+        if bytes > 0
+            && let Some(topic) = shared.image.load().topic_by_id(id)
+        {
+            request.client.count_use(audit, Use::Read, topic.name.as_str(), bytes);
+        }
     }
     for answer in &fetched {
         if let Some(traffic) = shared.metrics.topics.get(answer.id.topic_id) {

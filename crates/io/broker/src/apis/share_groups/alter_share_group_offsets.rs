@@ -17,7 +17,7 @@ use wire::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRespon
 
 use super::share_answers::{check_served, message_of, reason_for};
 use crate::apis::access::RequestAccess;
-use crate::apis::client_changes::ClientChanges;
+use crate::apis::client_changes::{Change, ClientChanges};
 use crate::apis::exchange::{Handled, decode, is_expected, respond};
 use crate::apis::groups::group_answers::check_group;
 use crate::context::{ApiRequest, BrokerContext};
@@ -25,14 +25,16 @@ use crate::context::{ApiRequest, BrokerContext};
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
+    let changes = ClientChanges::new(&broker, &request.client, header.api_key);
     let body: AlterShareGroupOffsetsRequest = decode(&header, request.body)?;
     let response = AlterShareGroupOffsetsResponse::default();
-    let response = match alter(&broker, &access, ClientChanges::new(&broker, &request.client), body).await {
+    let response = match alter(&broker, &access, changes, body).await {
         Ok(topics) => response.with_responses(topics),
         Err(refusal) => response
             .with_error_code(refusal.error.code())
             .with_error_message(reason_for(&refusal)),
     };
+    changes.recorded().await;
     respond(&header, &response)
 }
 
@@ -47,16 +49,25 @@ async fn alter(
     let image = broker.shared.image.load_full();
     let found: Vec<Vec<Found>> = body.topics.iter().map(|topic| find(access, &image, topic)).collect();
     let offsets: BTreeMap<TopicIdPartition, Offset> = found.iter().flatten().flatten().copied().collect();
-    let altered = broker.share_groups.alter(&body.group_id.0, offsets, false).await?;
+    let mut resets = Vec::new();
     for (topic, found) in body.topics.iter().zip(&found) {
-        let done = found
-            .iter()
-            .flatten()
-            .filter(|(_, offset)| *offset != INHERITED_START_OFFSET)
-            .filter(|(id, _)| altered.get(id).is_some_and(|result| result.is_ok()));
-        let targets: Vec<(i32, i64)> = done.map(|(id, offset)| (id.partition.0, offset.0)).collect();
-        changes.reset_offsets(&body.group_id.0, &topic.topic_name.0, &targets);
+        let set = found.iter().flatten();
+        let set = Vec::from_iter(set.filter(|(_, offset)| *offset != INHERITED_START_OFFSET));
+        if !set.is_empty() {
+            let targets = set.iter().map(|(id, offset)| (id.partition.0, offset.0)).collect();
+            let (group, topic) = (body.group_id.0.as_str(), topic.topic_name.0.as_str());
+            resets.push((set, changes.begin(Change::Reset { group, topic, targets })));
+        }
     }
+    let altered = broker.share_groups.alter(&body.group_id.0, offsets, false).await;
+    for (set, attempt) in resets {
+        attempt.end(set.iter().map(|(id, _)| match altered.as_ref().map(|all| all.get(id)) {
+            Ok(Some(result)) => result.err().unwrap_or(ErrorCode::None),
+            Ok(None) => ErrorCode::UnknownServerError,
+            Err(refusal) => refusal.error,
+        }));
+    }
+    let altered = altered?;
     let topics = body.topics.into_iter().zip(found).map(|(topic, found)| {
         let is_forbidden = found.contains(&Err(ErrorCode::TopicAuthorizationFailed));
         let known = image

@@ -10,7 +10,7 @@ use wire::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResp
 
 use super::share_answers::{check_served, message_of, reason_for};
 use crate::apis::access::RequestAccess;
-use crate::apis::client_changes::ClientChanges;
+use crate::apis::client_changes::{Change, ClientChanges};
 use crate::apis::exchange::{Handled, decode, respond, text, topic_name, wire_topic};
 use crate::apis::groups::group_answers::{ask, check_group, pick};
 use crate::context::{ApiRequest, BrokerContext};
@@ -18,14 +18,16 @@ use crate::context::{ApiRequest, BrokerContext};
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
+    let changes = ClientChanges::new(&broker, &request.client, header.api_key);
     let body: DeleteShareGroupOffsetsRequest = decode(&header, request.body)?;
     let response = DeleteShareGroupOffsetsResponse::default();
-    let response = match delete(&broker, &access, ClientChanges::new(&broker, &request.client), body).await {
+    let response = match delete(&broker, &access, changes, body).await {
         Ok(topics) => response.with_responses(topics),
         Err(refusal) => response
             .with_error_code(refusal.error.code())
             .with_error_message(reason_for(&refusal)),
     };
+    changes.recorded().await;
     respond(&header, &response)
 }
 
@@ -50,7 +52,18 @@ async fn delete(
         group_id: group_id.to_owned(),
         topics: topics.clone(),
     });
-    let deletions = ask(broker, group_id, request, pick!(DeleteShareOffsets)).await?.0?;
+    let (group, names) = (group_id, topics.iter().map(|name| name.as_str()));
+    let attempts = Vec::from_iter(names.map(|topic| changes.begin(Change::Offsets { group, topic })));
+    let answer = ask(broker, group_id, request, pick!(DeleteShareOffsets)).await;
+    let deletions = answer.map_err(ShareRefusal::from).and_then(|answer| answer.0);
+    // A deletion that has begun is finished even if this request fails.
+    for (at, attempt) in attempts.into_iter().enumerate() {
+        attempt.end(match &deletions {
+            Ok(all) => matches!(all.get(at), Some(TopicDeletion::Begun(_))).then_some(ErrorCode::None),
+            Err(refusal) => Some(refusal.error),
+        });
+    }
+    let deletions = deletions?;
     if deletions
         .iter()
         .any(|deletion| matches!(deletion, TopicDeletion::Begun(_)))
@@ -60,10 +73,7 @@ async fn delete(
     responses.extend(topics.iter().zip(deletions).map(|(name, deletion)| {
         let topic = Topic::default().with_topic_name(wire_topic(name));
         match deletion {
-            TopicDeletion::Begun(id) => {
-                changes.deleted_offsets(group_id, name.as_str());
-                topic.with_topic_id(id.0)
-            }
+            TopicDeletion::Begun(id) => topic.with_topic_id(id.0),
             TopicDeletion::NoState => refused(topic, ErrorCode::UnknownTopicOrPartition)
                 .with_error_message(Some(text("There is no offset information to delete."))),
             TopicDeletion::UnknownTopic => refused(topic, ErrorCode::UnknownTopicOrPartition),

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use coordinators::setting;
+use metadata::audit::{AUDIT_TOPIC, topic_item};
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{ControlRequest, CreateTopicItem, CreateTopicsRequest, MutationClient, Origin};
@@ -92,7 +93,7 @@ fn reason(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, message: 
         return message.to_owned();
     }
     let setting = match topic.as_str() {
-        OFFSETS_TOPIC => "offsets.topic.replication.factor",
+        OFFSETS_TOPIC | AUDIT_TOPIC => "offsets.topic.replication.factor",
         TRANSACTIONS_TOPIC => "transaction.state.log.replication.factor",
         SHARE_STATE_TOPIC => "share.coordinator.state.topic.replication.factor",
         _ => "default.replication.factor",
@@ -135,6 +136,7 @@ pub(in crate::apis) fn item(broker: &BrokerContext, name: &TopicName) -> CreateT
             ],
         ),
         SHARE_STATE_TOPIC => return state_topic(&broker.config.share_state),
+        AUDIT_TOPIC => return topic_item(groups.offsets_topic_replication_factor),
         _ => (-1, -1, Vec::new()),
     };
     CreateTopicItem {

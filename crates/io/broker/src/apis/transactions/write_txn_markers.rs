@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
+use metadata::proto::{ClusterEvent, EventKind};
 use types::{ErrorCode, PartitionIndex, ProducerIdAndEpoch, TopicPartition, TransactionMarker, TransactionVersion};
 use wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -11,12 +12,14 @@ use wire::messages::write_txn_markers_response::{
 use wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 
 use crate::apis::access::RequestAccess;
+use crate::apis::client_changes::ClientChanges;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
+    let changes = ClientChanges::new(&broker, &request.client, header.api_key);
     let body: WriteTxnMarkersRequest = decode(&header, request.body)?;
     let permitted = access.check(Operation::Alter, Resource::CLUSTER);
     let mut response = WriteTxnMarkersResponse::default();
@@ -37,7 +40,16 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                     partition: PartitionIndex(index),
                 };
                 let written = match permitted {
-                    Ok(()) => broker.transaction_calls.write_marker(&to, marker).await,
+                    Ok(()) => {
+                        let verb = if marker.committed { "committed" } else { "aborted" };
+                        let producer = requested.producer_id.0;
+                        let text = format!("{verb} the transaction of producer {producer} in {name}-{index}");
+                        let attempt =
+                            changes.begin(ClusterEvent::new(EventKind::Records, text).of_topic(name.as_str()));
+                        let written = broker.transaction_calls.write_marker(&to, marker).await;
+                        attempt.end([written.err().unwrap_or(ErrorCode::None)]);
+                        written
+                    }
                     refused => refused,
                 };
                 let code = written.err().unwrap_or(ErrorCode::None).code();
@@ -55,5 +67,6 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         }
         response.markers.push(result);
     }
+    changes.recorded().await;
     respond(&header, &response)
 }

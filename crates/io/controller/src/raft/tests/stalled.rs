@@ -24,6 +24,7 @@ fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
         first_users: crate::FirstUsers::new(&[], types::Uuid::nil),
         first_features: Vec::new(),
         token_check_interval: None,
+        audit: Arc::default(),
         session_timeout: Duration::from_secs(2),
         heartbeat_interval: Duration::from_millis(250),
         inter_broker_listener: "PLAINTEXT".to_owned(),
