@@ -67,6 +67,8 @@ pub(crate) enum Command {
     Policy(PolicyCommand),
     /// Show which clients and topics load the brokers, live, and the command that sets a quota.
     Top(Box<TopArgs>),
+    /// Show who has logged in, was denied, or has read, written or changed something.
+    Audit(Box<commands::AuditArgs>),
     /// List and describe transactions, find hanging ones, and abort them.
     #[command(subcommand)]
     Transaction(TransactionCommand),
@@ -148,6 +150,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Quota(command) => command.run(&runtime()?),
         Command::Policy(command) => runtime()?.block_on(command.run()),
         Command::Top(args) => runtime()?.block_on(args.run()),
+        Command::Audit(args) => runtime()?.block_on(args.run()),
         Command::Transaction(command) => command.run(&runtime()?),
         Command::Profile(command) => command.run(),
         Command::Login(args) => runtime()?.block_on(args.run()),

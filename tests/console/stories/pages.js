@@ -48,6 +48,7 @@ const OTHER_PAGES = {
   "/access?tab=check": ["May this user do that?"],
   "/access?tab=users": ["billing", "SHA-512"],
   "/access?tab=quotas": ["billing", "10"],
+  "/audit?topic=orders&kind=change": [/created topic orders|No audit trail/, "klamm audit"],
   "/missing": [/no such page|not found/i],
 };
 

@@ -5,6 +5,7 @@
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `rescue`, `acls`, `users`, `node_users`, `quotas`,
 //!   `policies`, `transactions`, `mirrors`, `balance`, `usage`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
+//! * `audit`: searches the audit trail.
 //! * `schemas`: the client of a schema registry, and records as JSON.
 //! * `internal_records`, `json_text`: the records of internal topics, as JSON with ordered fields.
 //! * `one_record`: writes one record without librdkafka. `key_places`: the partitions that have a key.
@@ -25,6 +26,7 @@ pub mod acls;
 pub mod advice;
 mod ambient;
 pub mod as_code;
+pub mod audit;
 pub mod balance;
 pub mod bootstrap_servers;
 pub mod brokers;

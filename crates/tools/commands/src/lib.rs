@@ -2,11 +2,12 @@
 //! users, transactions, quotas, mirrors, schemas, profiles, the health check.
 //!
 //! Each file holds one command, with its arguments and its output. The requests are in the `admin` crate and use only
-//! Kafka's protocol, so all but `log`, `point`, `top` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
+//! Kafka's protocol, so all but `audit`, `log`, `point`, `top` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
 //! top-level commands.
 
 mod acl;
 mod as_code;
+mod audit;
 mod cluster;
 mod completion;
 mod config;
@@ -34,6 +35,7 @@ mod user;
 
 pub use acl::AclCommand;
 pub use as_code::{ApplyArgs, ExportArgs};
+pub use audit::AuditArgs;
 pub use cluster::{ClusterCommand, Problem, cluster_problems};
 pub use completion::CompletionArgs;
 pub use config::ConfigCommand;

@@ -11,7 +11,7 @@ use wire::messages::DescribeClusterResponse;
 use crate::error_advice::accepted;
 
 /// Each kind with its name in options and in JSON.
-pub const KINDS: [(&str, EventKind); 12] = [
+pub const KINDS: [(&str, EventKind); 13] = [
     ("cluster", EventKind::Cluster),
     ("broker", EventKind::Broker),
     ("election", EventKind::Election),
@@ -24,14 +24,14 @@ pub const KINDS: [(&str, EventKind); 12] = [
     ("reset", EventKind::Reset),
     ("config", EventKind::Config),
     ("access", EventKind::Access),
+    ("schema", EventKind::Schema),
 ];
 
 /// Why [`events_in`] finds no list.
 pub const NO_LIST: &str = "only Klamm keeps events";
 
 /// What never becomes an event.
-pub const NOT_LISTED: &str =
-    "Never listed: retention, rebalances, logins, schemas, voters, and offsets that applications set.";
+pub const NOT_LISTED: &str = "Never listed: retention, rebalances, logins, and offsets that applications set.";
 
 /// The events that a broker shows to one client.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]

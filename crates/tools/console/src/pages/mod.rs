@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod at_hand;
+mod audit;
 mod caveat;
 mod clients;
 mod events;

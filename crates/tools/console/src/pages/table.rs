@@ -1,6 +1,8 @@
 //! The table of pages, by their paths.
 
-use super::{access, clients, events, group, groups, mirrors, nodes, overview, schemas, topic, topics, transactions};
+use super::{
+    access, audit, clients, events, group, groups, mirrors, nodes, overview, schemas, topic, topics, transactions,
+};
 use crate::rights::Rights;
 use crate::ui::Page;
 use crate::visit::Visit;
@@ -26,6 +28,7 @@ pub(crate) async fn page(visit: &Visit) -> Option<Page> {
         "/transactions" => Box::pin(transactions::page(visit)).await,
         "/mirrors" => Box::pin(mirrors::page(visit)).await,
         "/access" => Box::pin(access::page(visit)).await,
+        "/audit" => Box::pin(audit::page(visit)).await,
         _ => return None,
     })
 }

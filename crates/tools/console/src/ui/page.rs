@@ -17,11 +17,12 @@ pub(crate) enum Section {
     Transactions,
     Mirrors,
     Access,
+    Audit,
 }
 
 impl Section {
     /// All sections, in the sidebar's order.
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Overview,
         Self::Topics,
         Self::Groups,
@@ -31,6 +32,7 @@ impl Section {
         Self::Transactions,
         Self::Mirrors,
         Self::Access,
+        Self::Audit,
     ];
 
     /// The section's name, path and icon.
@@ -45,6 +47,7 @@ impl Section {
             Self::Transactions => ("Transactions", "/transactions", Icon::Transactions),
             Self::Mirrors => ("Mirrors", "/mirrors", Icon::Mirrors),
             Self::Access => ("Access", "/access", Icon::Access),
+            Self::Audit => ("Audit", "/audit", Icon::Audit),
         }
     }
 }
