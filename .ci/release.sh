@@ -253,6 +253,7 @@ section_schemas() {
   check 'Avro beside Avro for Java' bash tests/schemas/avro/run.sh
   check 'fuzzing of schemas and records' env KLAMM_FUZZ_INPUTS=10000 cargo test --config .cargo/tests.toml --locked --package schema --test fuzz
   check '1,000 seeds with the schema registry' cargo xtask sim --release --schemas --seeds 1000
+  check '300 seeds with the audit trail' cargo xtask sim --release --audit --seeds 300
   check 'the benchmark of the registry runs' bash tests/schemas/bench/run.sh --quick
 }
 

@@ -112,6 +112,9 @@ enum Command {
         /// Run the schema registry, with hard deletes and compaction
         #[arg(long)]
         schemas: bool,
+        /// Run changes and writes, and compare them with the audit trail
+        #[arg(long)]
+        audit: bool,
         /// Run a random subset of the features on the same topics, and count how often each pair has met
         #[arg(long)]
         combined: bool,
@@ -229,6 +232,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             overload,
             trust,
             schemas,
+            audit,
             combined,
             release,
         } => sim::sim(
@@ -251,6 +255,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--overload", overload),
                 ("--trust", trust),
                 ("--schemas", schemas),
+                ("--audit", audit),
                 ("--combined", combined),
             ],
         ),

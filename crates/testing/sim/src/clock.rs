@@ -14,7 +14,7 @@ use crate::world::World;
 /// A node's wall clock is wrong by less than this.
 pub(crate) const SKEW_MS: i64 = 200;
 /// The wall clock's time when a run begins.
-const EPOCH_MS: i64 = 1_700_000_000_000;
+pub(crate) const EPOCH_MS: i64 = 1_700_000_000_000;
 
 /// The time on a wall clock without skew.
 pub(crate) fn wall_time(now_ms: u64) -> TimestampMs {

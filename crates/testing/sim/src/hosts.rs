@@ -168,6 +168,7 @@ impl World {
             Workload::Overload => crate::overload::SETTINGS.to_owned(),
             Workload::Trust => self.trusting.settings(),
             Workload::Schemas => crate::schemas::SETTINGS.to_owned(),
+            Workload::Audit => crate::audit::SETTINGS.to_owned(),
             Workload::Combined(_) => crate::combined::settings(self, node),
         }
     }

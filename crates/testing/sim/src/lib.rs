@@ -20,11 +20,12 @@
 //! separate workload, in `transactions`. A third workload, in `keeping`, has damaged files and an administrator.
 //! `queues` has a share group, and `streams` a streams group. `mirror` has several clusters, of which one follows another.
 //! `tiering` has a bucket. In `balance`, brokers come and go. `reach` has lasting faults of the network.
-//! `trust` judges the checks that say "complete" and "safe". `schemas` has the schema registry.
+//! `trust` judges the checks that say "complete" and "safe". `schemas` has the schema registry, and `audit` the audit trail.
 //! In `combined`, a random subset of the features meets on the same topics.
 //!
 //! The operators run the product's own procedures, and interrupt them (`procedures`).
 
+mod audit;
 mod balance;
 mod campaign;
 mod clients;

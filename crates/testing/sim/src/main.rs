@@ -18,7 +18,7 @@ const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
 const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--ordered] [--streams] \
-    [--mirror] [--clocks] [--bucket] [--balance] [--reach] [--overload] [--trust] [--schemas] [--combined] \
+    [--mirror] [--clocks] [--bucket] [--balance] [--reach] [--overload] [--trust] [--schemas] [--audit] [--combined] \
     [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
@@ -31,7 +31,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 15] = [
+const WORKLOADS: [Workload; 16] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -101,6 +101,11 @@ const WORKLOADS: [Workload; 15] = [
         flag: "--schemas",
         scenario: Scenario::with_schemas,
         test: "one_schemas_seed",
+    },
+    Workload {
+        flag: "--audit",
+        scenario: Scenario::with_audit,
+        test: "one_audit_seed",
     },
     Workload {
         flag: "--combined",

@@ -140,6 +140,7 @@ pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
         Workload::Overload => crate::overload::chaos,
         Workload::Trust => crate::trust::chaos,
         Workload::Schemas => crate::schemas::chaos,
+        Workload::Audit => crate::audit::chaos,
         Workload::Combined(_) => crate::combined::chaos,
     };
     run_with(scenario, kept_lines, middle)
@@ -207,6 +208,7 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         Workload::Balance => balance::live,
         Workload::Reach | Workload::Overload => reach::live,
         Workload::Schemas => crate::schemas::live,
+        Workload::Audit => crate::audit::live,
     };
     let outcome = course(&mut world, middle);
     let ledger = world.clients.ledger.lock();

@@ -36,6 +36,8 @@ pub enum Workload {
     Trust,
     /// Registrations, hard deletes and look-ups in the schema registry.
     Schemas,
+    /// Changes and writes, which the audit trail must have.
+    Audit,
     /// These features on the same topics.
     Combined(Features),
 }
