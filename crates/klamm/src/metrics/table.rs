@@ -118,6 +118,12 @@ const OWN: &[Row] = &[
         Process(|scrape| Some(f64::from(scrape.image_differs))),
     ),
     Row(
+        "klamm_audit_waiting_records",
+        Gauge,
+        "Audit records that their topic hasn't taken yet. Above 40,000, or 8 MiB, further ones are lost",
+        ActiveController(|image| image.audit().waiting_count()),
+    ),
+    Row(
         "klamm_clock_offset_seconds",
         Gauge,
         "How far this node's wall clock is ahead of the other nodes' clocks. 0 while it differs by at most 2 s",

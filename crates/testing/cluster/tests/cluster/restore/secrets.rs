@@ -34,6 +34,8 @@ fn without_a_seal_key_the_acls_return_and_the_lost_users_are_named() {
         "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     );
     site.comes_to_say("acl list alice", "orders");
+    site.comes_to_say("audit --topic orders", "the cluster was restored from");
+    site.says("audit --topic orders", "created an ACL: ALLOW User:alice");
     assert!(!site.says("user list", "admin").contains("alice"));
     comes_to_log(&site.0, "the restore point has no secrets users=\"alice\"");
 }

@@ -1,5 +1,6 @@
 //! Nodes with TLS, SASL and ACLs.
 
+mod audit;
 mod certificates;
 mod closed;
 mod console;
