@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::MetadataImage;
+use metadata::TopicImage;
 use metadata::policies::limited_topics;
 use metadata::proto::control_request::Request;
 use metadata::proto::{ReplicaSize, SizeReport};
 use metadata::record::uuid_bytes;
 use replicas::ReplicaManager;
 use tokio::time::{Instant, sleep};
-use types::{BrokerId, TopicIdPartition};
+use types::TopicIdPartition;
 
 use crate::context::BrokerContext;
 
@@ -43,22 +43,24 @@ pub(crate) async fn report_sizes(broker: Arc<BrokerContext>) {
         if mark != image.position().mark || began.elapsed() >= REPEAT {
             (known, mark, began) = (Sizes::new(), image.position().mark, Instant::now());
         }
-        let (replicas, local) = (Arc::clone(&broker.replicas), broker.shared.local);
-        let measured = broker.replicas.pool().run(move || sizes(&image, &replicas, local));
+        let replicas = Arc::clone(&broker.replicas);
+        let measured = broker
+            .replicas
+            .pool()
+            .run(move || led_sizes(limited_topics(&image), &replicas));
         let Some(sizes) = measured.await else { continue };
         let is_sent = send_changes(&broker, &sizes, &known).await.is_some();
         known = if is_sent { sizes } else { Sizes::new() };
     }
 }
 
-fn sizes(image: &MetadataImage, replicas: &ReplicaManager, local: BrokerId) -> Sizes {
-    let partitions = limited_topics(image).flat_map(|topic| topic.partitions_with_ids());
-    let led = partitions.filter(|(_, partition)| partition.leader == Some(local));
-    let sizes = led.filter_map(|(id, _)| {
-        let gauges = replicas.partition(id)?.gauges();
-        gauges.is_leader.then_some((id, gauges.size_bytes))
-    });
-    sizes.collect()
+/// The sizes of those partitions of `topics` that this broker leads.
+pub(crate) fn led_sizes<'a>(topics: impl Iterator<Item = &'a Arc<TopicImage>>, replicas: &ReplicaManager) -> Sizes {
+    let leader = Some(replicas.shared().local);
+    let partitions = topics.flat_map(|topic| topic.partitions_with_ids());
+    let led = partitions.filter(|(_, partition)| partition.leader == leader);
+    led.filter_map(|(id, _)| Some((id, replicas.partition(id)?.retained_bytes()?)))
+        .collect()
 }
 
 async fn send_changes(broker: &BrokerContext, sizes: &Sizes, known: &Sizes) -> Option<()> {

@@ -7,11 +7,11 @@ use metadata::proto::{AlterPolicyRequest, PolicyCall};
 pub use metadata::proto::{Policy, PolicyBreach, PolicyStatus};
 use types::ErrorCode;
 use wire::OwnCall as _;
+use wire::messages::DescribeClusterResponse;
 
 use crate::brokers::Brokers;
 use crate::connection::Cluster;
 use crate::error_advice::accepted;
-use crate::partitions::{all_log_dirs, log_dirs_of};
 
 /// The error of every function here on a cluster that has no policies. Test for it with `error.is::<Unsupported>()`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,26 +73,21 @@ pub async fn delete(cluster: &mut Cluster, prefix: &str, validate_only: bool) ->
     Ok(!deleted.is_empty())
 }
 
-/// The bytes that count for each of these policies, as far as the running brokers have them. Fails if one doesn't answer.
-pub async fn stored_bytes(brokers: &mut Brokers, policies: &[&Policy]) -> Result<Vec<u64>> {
-    let requests = Vec::from_iter(brokers.ids().into_iter().map(|id| (id, all_log_dirs())));
-    // The largest replica stands for the leader's.
-    let mut sizes = BTreeMap::<_, u64>::new();
+/// The bytes that count for `max_bytes`, by prefix: of all policies, or `only` of one prefix, which needs no policy.
+/// Partitions without a leader are missing. Fails if a running broker doesn't answer.
+pub async fn stored_bytes(brokers: &mut Brokers, only: Option<&str>) -> Result<BTreeMap<String, u64>> {
+    let call = PolicyCall {
+        measure: only.map(str::to_owned),
+        ..PolicyCall::default()
+    };
+    let requests = Vec::from_iter(brokers.ids().into_iter().map(|id| (id, call.request())));
+    let mut sums = BTreeMap::<String, u64>::new();
     for (id, response) in brokers.call_each(requests, brokers.timeout()).await {
-        for replica in log_dirs_of(id, response?)?.into_iter().flat_map(|it| it.replicas) {
-            let size = sizes.entry(replica.place).or_default();
-            *size = u64::try_from(replica.size).unwrap_or(0).max(*size);
+        for status in statuses_in(&format!("asking broker {id} for sizes"), &response?)? {
+            *sums.entry(status.policy.unwrap_or_default().prefix).or_default() += status.led_bytes;
         }
     }
-    let sum = |policy: &&Policy| -> u64 {
-        let following = sizes.range((policy.prefix.clone(), 0)..);
-        let matching = following.take_while(|((topic, _), _)| topic.starts_with(&policy.prefix));
-        matching
-            .filter(|((topic, _), _)| policy.covers(topic))
-            .map(|(_, size)| size)
-            .sum()
-    };
-    Ok(policies.iter().map(sum).collect())
+    Ok(sums)
 }
 
 fn change(policy: Policy, delete: bool, validate_only: bool) -> PolicyCall {
@@ -107,7 +102,11 @@ fn change(policy: Policy, delete: bool, validate_only: bool) -> PolicyCall {
 }
 
 async fn ask(cluster: &mut Cluster, what: &str, call: &PolicyCall) -> Result<Vec<PolicyStatus>> {
-    let reply = PolicyCall::reply_in(&cluster.call(&call.request()).await?)?.ok_or(Unsupported::UnknownCall)?;
+    statuses_in(what, &cluster.call(&call.request()).await?)
+}
+
+fn statuses_in(what: &str, response: &DescribeClusterResponse) -> Result<Vec<PolicyStatus>> {
+    let reply = PolicyCall::reply_in(response)?.ok_or(Unsupported::UnknownCall)?;
     let code = i16::try_from(reply.error_code).unwrap_or(-1);
     if code == ErrorCode::UnsupportedVersion.code() {
         return Err(Unsupported::UnfinishedUpgrade.into());

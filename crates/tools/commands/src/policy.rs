@@ -107,7 +107,7 @@ impl PolicyCommand {
         match self {
             Self::List(common) => {
                 let statuses = policies::statuses(&mut common.connection.connect().await?).await?;
-                let all = common.measure(statuses).await;
+                let all = common.measure(statuses, None).await;
                 common
                     .output
                     .write(&Vec::from_iter(all.iter().map(Shown::json)), |_| overview(&all))
@@ -181,27 +181,26 @@ impl SetArgs {
 
 impl Common {
     /// Adds the sizes. Without them, the rules are still shown.
-    async fn measure(&self, statuses: Vec<PolicyStatus>) -> Vec<Shown> {
-        let mut all = Vec::from_iter(statuses.into_iter().map(|mut status| Shown {
-            policy: status.policy.take().unwrap_or_default(),
-            status,
-            stored_bytes: None,
-        }));
-        let asked = Vec::from_iter(all.iter().map(|shown| &shown.policy));
-        let sizes = async { policies::stored_bytes(&mut Brokers::reach(&self.connection).await?, &asked).await };
-        match sizes.await {
-            Ok(sizes) => {
-                for (shown, bytes) in all.iter_mut().zip(sizes) {
-                    shown.stored_bytes = Some(bytes);
-                }
+    async fn measure(&self, statuses: Vec<PolicyStatus>, only: Option<&str>) -> Vec<Shown> {
+        let sizes = async { policies::stored_bytes(&mut Brokers::reach(&self.connection).await?, only).await };
+        let sizes = sizes
+            .await
+            .inspect_err(|error| warn([format!("the sizes are unknown: {error:#}")]));
+        let sizes = sizes.unwrap_or_default();
+        let shown = statuses.into_iter().map(|mut status| {
+            let policy = status.policy.take().unwrap_or_default();
+            Shown {
+                stored_bytes: sizes.get(&policy.prefix).copied(),
+                policy,
+                status,
             }
-            Err(error) => warn([format!("the sizes are unknown: {error:#}")]),
-        }
-        all
+        });
+        shown.collect()
     }
 
     async fn show(&self, heading: &str, status: PolicyStatus) -> Result<()> {
-        let all = self.measure(vec![status]).await;
+        let prefix = status.policy.as_ref().map(|policy| policy.prefix.clone());
+        let all = self.measure(vec![status], prefix.as_deref()).await;
         self.output.write(&all[0].json(), |_| {
             format!("{heading}{}\n\n{}", overview(&all), all[0].details())
         })

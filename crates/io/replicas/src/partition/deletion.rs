@@ -77,6 +77,14 @@ impl Partition {
         self.advance_log_start(before, None)
     }
 
+    /// On the leader, the bytes of the local log from its start offset on. Deleted records stay on disk until their whole
+    /// segment goes, and their share of that segment is estimated.
+    #[must_use]
+    pub fn retained_bytes(&self) -> Option<u64> {
+        let state = self.lock();
+        matches!(state.role, Role::Leader(_)).then(|| state.log.bytes_from(state.log.log_start_offset()))
+    }
+
     /// As [`Self::delete_records`]. A mirror names the leader epoch in which it writes.
     pub(super) fn advance_log_start(
         &self,
