@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use access::AUDIT_TOPIC;
 use imbl::OrdMap;
 use types::TopicName;
 
@@ -45,7 +46,9 @@ impl Policy {
     /// Whether the policy applies to the topic. None applies to the topics that the cluster needs for itself.
     #[must_use]
     pub fn covers(&self, topic: &str) -> bool {
-        topic.starts_with(&self.prefix) && !is_coordinator_topic(topic) && topic != SCHEMAS_TOPIC
+        topic.starts_with(&self.prefix)
+            && !is_coordinator_topic(topic)
+            && ![SCHEMAS_TOPIC, AUDIT_TOPIC].contains(&topic)
     }
 }
 

@@ -194,6 +194,7 @@ fn every_matching_policy_applies_but_none_to_the_clusters_own_topics() {
     for name in ["__consumer_offsets", "_schemas"] {
         assert_eq!(cluster.create(item(name, 3, 1, &[])).error_message, "");
     }
+    assert!(!policy("").covers(access::AUDIT_TOPIC));
     assert_eq!(code(cluster.create(item("__mine", 3, 1, &[])).error_code), REFUSED);
     cluster.alter_policy(policy(""), true, false);
     assert_eq!(cluster.create(item("a.t", 3, 3, &[])).error_message, "");
