@@ -34,6 +34,8 @@ fn a_new_cluster_is_secured_and_shared_by_teams() {
 fn share(reader: &mut Reader) {
     let output = reader.follow(&read_page("shared-cluster"));
     assert!(output.contains("it needs at least 3 replicas, not 1"));
+    assert!(reader.run("cat payments.yaml").contains("max-total-partitions: 200"));
+    reader.run("klamm audit --since 1h --user admin | grep 'set a policy: search.' # repeat");
     let alice = |line: &str| {
         let (command, comment) = line.split_once('#').unwrap_or((line, ""));
         reader.run(&format!("klamm {command} --command-config alice.properties #{comment}"))
