@@ -19,6 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "balancer.proto",
         "bucket.proto",
         "dry_run.proto",
+        "erasure.proto",
         "events.proto",
         "group_activity.proto",
         "saved_offsets.proto",

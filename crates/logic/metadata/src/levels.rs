@@ -61,6 +61,8 @@ impl Level {
     pub const DISCONNECTIONS: Self = Self(6);
     /// From this level on, a mirror may log in with Kerberos.
     pub const KERBEROS: Self = Self(6);
+    /// From this level on, the metadata has requests to erase the records of keys.
+    pub const ERASED_KEYS: Self = Self(6);
     /// From this level on, a log may keep the states of idle producers in files of their own.
     pub const RETRIES: Self = Self(6);
     /// From this level on, an unset `min.insync.replicas` isn't stored, and depends on the partition's replicas.

@@ -23,7 +23,7 @@ pub use ids::{
     BootId, BrokerEpoch, BrokerId, ClientInstanceId, ClusterId, DirectoryId, FollowId, LeaderEpoch, MetadataOffset,
     NewUuid, PartitionEpoch, ProducerEpoch, ProducerId, TopicId, random_uuid,
 };
-pub use offsets::{EpochEnd, FetchPosition, Offset, TimestampMs};
+pub use offsets::{EpochEnd, FetchPosition, LogPosition, Offset, TimestampMs};
 pub use topic::{PartitionIndex, TopicIdPartition, TopicName, TopicNameError, TopicPartition};
 pub use transaction::{MarkerAttempt, ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
 pub use uuid::Uuid;

@@ -60,6 +60,28 @@ pub struct FetchPosition {
     pub source_epoch: LeaderEpoch,
 }
 
+/// A place in the history of a log. A record that is written after a truncation has a higher place than those it replaces.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogPosition {
+    /// The leader epoch, which is compared first.
+    pub epoch: LeaderEpoch,
+    /// The offset.
+    pub offset: Offset,
+}
+
+impl LogPosition {
+    /// Below all records.
+    pub const MIN: Self = Self {
+        epoch: LeaderEpoch(i32::MIN),
+        offset: Offset::ZERO,
+    };
+    /// Above all records.
+    pub const MAX: Self = Self {
+        epoch: LeaderEpoch(i32::MAX),
+        offset: Offset(i64::MAX),
+    };
+}
+
 /// The end of a leader epoch in a log, as OffsetForLeaderEpoch answers it (KIP-101, KIP-279).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct EpochEnd {

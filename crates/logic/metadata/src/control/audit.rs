@@ -104,6 +104,19 @@ pub(super) fn describe(record: &Record, before: &MetadataImage) -> Option<(&'sta
             let id = TopicId(uuid_from(&gone.topic_id).ok()?);
             ("purged a topic", before.name_to_purge(id)?.to_owned())
         }
+        Record::Erasure(request) => (
+            "requested an erasure",
+            format!(
+                "{} key(s) of topic {}, request {}",
+                request.keys().len(),
+                request.topic,
+                request.id
+            ),
+        ),
+        Record::ErasureChange(change) if change.forgets => (
+            "forgot finished erasures",
+            format!("topic {}, up to request {}", change.topic, change.through_id),
+        ),
         Record::SetTopicAside(gone) => ("set a topic aside", topic_name(before, &gone.topic_id)?.to_owned()),
         Record::UserGroups(set) => ("changed the groups of a user", group_changes(set, before)),
         Record::AccessControlEntry(entry) => ("created an ACL", acl(entry)?),

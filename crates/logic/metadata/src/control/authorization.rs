@@ -152,6 +152,8 @@ impl<'a> Permissions<'a> {
                     .name_to_purge(TopicId(uuid_from(&request.topic_id).unwrap_or_default()));
                 name.map_or(Ok(()), |name| self.check(Operation::Delete, Resource::topic(name)))
             }
+            Request::Erase(request) => self.check(Operation::Delete, Resource::topic(&request.topic)),
+            Request::ChangeErasures(change) => self.check(Operation::Delete, Resource::topic(&change.topic)),
             Request::Balance(call) if call.is_read_only() => self.check(Operation::Describe, Resource::CLUSTER),
             Request::AlterClientQuotas(_) => self.check(Operation::AlterConfigs, Resource::CLUSTER),
             Request::CreateToken(token) if token.owner != self.principal.name => {

@@ -67,6 +67,7 @@ fn is_whole_or_nothing(request: &ControlRequest) -> bool {
                 | Request::CreatePartitions(_)
                 | Request::RescueTopic(_)
                 | Request::UndeleteTopic(_)
+                | Request::Erase(_)
                 | Request::ChangeMirror(_)
                 | Request::BalancerStep(_)
                 | Request::CreateAcls(_)

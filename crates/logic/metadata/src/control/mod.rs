@@ -76,6 +76,7 @@ pub use topics::create_partitions::{CreatePartitionsError, create_partitions};
 pub use topics::create_topics::{CreateTopicError, create_topics};
 pub use topics::default_replicas::can_grow_topics;
 pub use topics::delete_topics::{DeleteTopicError, ONLY_COMPACTED, check_deletable, delete_topics};
+pub use topics::erase::check_erasable;
 pub use topics::kept_topics::expire_kept_topics;
 pub use topics::letter_case::ignores_case_feature;
 pub use topics::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp, Unmetered};

@@ -17,6 +17,7 @@ use super::security::{
     remove_expired_tokens, renew_token,
 };
 use super::topics::default_replicas::grow_topics;
+use super::topics::erase::{change_erasures, erase};
 use super::topics::kept_topics::{expire_kept_topics, preview_deletion, purge_topic};
 use super::topics::store_outcome::store_outcome;
 use super::topics::undelete_topic::undelete_topic;
@@ -101,6 +102,8 @@ requests! {
     RescueTopic from Client: rescue_topic(image, request, context)?,
     SetTopicAside from Client: begin_replacement(image, request)?,
     PurgeTopic from Client: purge_topic(image, request)?,
+    Erase from Client: erase(image, request, context.now)?,
+    ChangeErasures from Client: change_erasures(image, request, context.now)?,
     UndeleteTopic from Client: undelete_topic(image, request, context)?,
     ChangeMirror from Client: change_mirror(image, request, context)?,
     Balance from Client: balance(image, request, context.defaults)?,

@@ -47,6 +47,7 @@ pub struct MetadataImage {
     pub(super) policies: super::policies::Policies,
     pub(super) history: History,
     pub(super) kept: super::kept::KeptTopics,
+    pub(super) erasures: super::Erasures,
     pub(super) events: EventList,
     pub(super) audit: Outbox,
     pub(super) mirrors: MirrorsImage,

@@ -45,6 +45,15 @@ impl MetadataImage {
             Record::RemoveTopic(record) => self.apply_remove_topic(record),
             Record::KeptTopic(record) => self.apply_kept_topic(record),
             Record::ForgetTopic(record) => self.apply_forget_topic(record),
+            Record::Erasure(record) => {
+                self.erasures.add(record);
+                Ok(())
+            }
+            Record::ErasureScope(record) => self.erasures.add_scope(record),
+            Record::ErasureChange(record) => {
+                self.erasures.change(record);
+                Ok(())
+            }
             Record::SetTopicAside(record) => self.remove_topic(TopicId(uuid_from(&record.topic_id)?)),
             Record::DeletedTopic(record) => {
                 self.history.add_deleted(TopicId(uuid_from(&record.topic_id)?));

@@ -75,6 +75,7 @@ impl MetadataImage {
             .chain(self.security.to_records())
             .chain(self.history.to_records())
             .chain(self.kept_topics().cloned().map(MetadataRecord::from))
+            .chain(self.erasures.to_records())
             .chain(self.mirrors.to_records())
             .chain(self.balancer.to_records())
             .chain(self.bucket_records())

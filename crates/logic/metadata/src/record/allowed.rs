@@ -35,6 +35,7 @@ fn since(record: &Record) -> Level {
         Record::PartitionChange(change) if change.grows.is_some() => Level::COPIES,
         Record::TierMark(mark) if mark.rewrites.is_some() => Level::REWRITES,
         Record::KeptTopic(topic) if topic.marks.iter().any(|it| it.rewrites.is_some()) => Level::REWRITES,
+        Record::Erasure(_) | Record::ErasureScope(_) | Record::ErasureChange(_) => Level::ERASED_KEYS,
         Record::ReplacedTopic(_) => Level::REPLACED_TOPICS,
         Record::ClusterIdentity(_)
         | Record::RegisterBroker(_)

@@ -88,6 +88,8 @@ pub(super) fn change_event(record: &Record, before: &MetadataImage) -> Option<Cl
         Record::KeptTopic(kept) if kept.is_undeleted => None,
         Record::ForgetTopic(_) => Some(deletion(format!("purged topic {subject}"))),
         Record::RemoveTopic(_) | Record::KeptTopic(_) => Some(deletion(format!("deleted topic {subject}"))),
+        Record::Erasure(request) => Some(as_logged(EventKind::Records).of_topic(&request.topic)),
+        Record::ErasureChange(change) => Some(as_logged(EventKind::Records).of_topic(&change.topic)),
         Record::SetTopicAside(_) => Some(deletion(format!("set topic {subject} aside"))),
         Record::UserDisconnection(_) | Record::UserGroups(_) => Some(as_logged(EventKind::Access)),
         Record::AccessControlEntry(entry) => acl_event(action, entry),

@@ -188,6 +188,8 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         | Request::RescueTopic(_)
         | Request::PreviewDeletion(_)
         | Request::PurgeTopic(_)
+        | Request::Erase(_)
+        | Request::ChangeErasures(_)
         | Request::StoreOutcome(_)
         | Request::UndeleteTopic(_)
         | Request::ExpireKeptTopics(_)

@@ -117,6 +117,7 @@ fn with_brokers(
     let epoch_gap = LEADER_EPOCH_GAP.saturating_mul(restore_number(image).saturating_sub(restore_number(lost)));
     let mut records = restored_topics(image, lost, request, epoch_gap).map_err(invalid)?;
     records.extend(copied(lost, Step::Topics));
+    records.extend(lost.restored_erasures(epoch_gap));
     let mut finished = image.bucket().cloned().unwrap_or_default();
     finished.restore.get_or_insert_default().is_unfinished = false;
     records.push(finished.into());
@@ -177,6 +178,9 @@ fn step_of(record: &Record) -> Option<Step> {
         | Record::ClusterIdentity(_)
         | Record::BucketState(_)
         | Record::BalancerState(_)
+        | Record::Erasure(_)
+        | Record::ErasureScope(_)
+        | Record::ErasureChange(_)
         | Record::ProducerIds(_)
         | Record::AuditRecord(_)
         | Record::AuditState(_)

@@ -14,6 +14,7 @@ mod damaged_replicas;
 mod default_replicas;
 mod directories;
 mod elections;
+mod erasures;
 mod events;
 mod every_setting;
 mod features;

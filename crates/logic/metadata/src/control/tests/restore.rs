@@ -55,7 +55,7 @@ fn lost() -> (MetadataImage, [TopicIdPartition; 3]) {
     (cluster.image, ids)
 }
 
-fn request(lost: &MetadataImage) -> RestoreRequest {
+pub(super) fn request(lost: &MetadataImage) -> RestoreRequest {
     let logs = lost
         .topics()
         .flat_map(|topic| topic.partitions_with_ids())
@@ -75,7 +75,7 @@ fn request(lost: &MetadataImage) -> RestoreRequest {
     }
 }
 
-fn with_log(records: &[MetadataRecord]) -> Cluster {
+pub(super) fn with_log(records: &[MetadataRecord]) -> Cluster {
     let mut cluster = Cluster::new(1);
     (cluster.image, cluster.records) = (MetadataImage::new(), records.to_vec());
     cluster.image.replay_all(records).unwrap();
@@ -83,7 +83,7 @@ fn with_log(records: &[MetadataRecord]) -> Cluster {
 }
 
 /// Does what the active controller does, from any state.
-fn finish(mut cluster: Cluster, request: &RestoreRequest, brokers: &[i32]) -> Cluster {
+pub(super) fn finish(mut cluster: Cluster, request: &RestoreRequest, brokers: &[i32]) -> Cluster {
     for places_topics in [false, true] {
         let answer = cluster.request(Request::Restore(RestoreRequest {
             places_topics,

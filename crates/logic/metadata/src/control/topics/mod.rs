@@ -6,6 +6,7 @@ pub(crate) mod create_partitions;
 pub(crate) mod create_topics;
 pub(crate) mod default_replicas;
 pub(crate) mod delete_topics;
+pub(crate) mod erase;
 pub(crate) mod kept_topics;
 pub(crate) mod letter_case;
 pub(crate) mod mutation_quota;

@@ -189,6 +189,8 @@ fn add_origin(
 ) -> Result<(), ApiError> {
     let invalid = |error| ApiError::new(ErrorCode::InvalidRequest, error);
     let mut former = topic_ids(&request.predecessors).map_err(invalid)?;
+    let erasures = image.inherited_erasures(id, &former, records);
+    records.extend(erasures);
     // A topic that goes on beside the rescued one has no successor.
     former.retain(|id| {
         image

@@ -77,6 +77,8 @@ pub(in crate::control) fn undelete_topic(
             .into(),
         );
     }
+    let erasures = image.inherited_erasures(kept.successor(), &[kept.id()], &records);
+    records.extend(erasures);
     records.extend(kept.marks.iter().map(|mark| {
         MetadataRecord::from(TierMark {
             topic_id: topic_id.clone(),
