@@ -40,6 +40,8 @@ pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 pub(crate) const REMOVAL_HORIZON: &str = "klamm.horizon";
 /// The file with the earliest delete horizon of the log's tombstones and markers (EXPIRY-1).
 pub(crate) const TOMBSTONE_EXPIRY: &str = "klamm.expiry";
+/// The file that names the erasure which the log has applied (ERASED-1).
+pub(crate) const ERASED: &str = "klamm.erased";
 /// The file with the offset below which the log has deleted its segments (MISSING-1).
 pub(crate) const DELETED_BELOW: &str = "klamm.start";
 /// The file with the offset below which records were lost, and not deleted (MISSING-2).

@@ -46,6 +46,7 @@ pub use directory::{
 pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall, STALLED_AFTER};
 pub use file_system::{File, FileLock, FileRoom, FileStat, FileSystem, OpenMode};
 pub use home_volume::HomeVolume;
+pub use log::Searched;
 pub use log::{
     AgeCheck, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, Deferral, DeferredRead, DeletionTask,
     EpochEntry, FileRead, FlushTask, Flushed, FlushesEnd, IndexCheck, Log, LogContent, LogCopy, OpenInput,

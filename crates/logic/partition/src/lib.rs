@@ -14,11 +14,13 @@
 //! - `transaction_guard`: the batches that may open a transaction.
 //! - `last_stable_offset`: the limit for `read_committed` consumers.
 //! - `compaction`: the records that compaction keeps.
+//! - `erasure`: a batch without the records that `klamm erase` removes.
 //! - `transaction_compaction`: the transactional batches and markers that compaction keeps.
 
 mod admission;
 pub mod compaction;
 mod epoch_check;
+pub mod erasure;
 mod follow;
 mod follower;
 mod isr;

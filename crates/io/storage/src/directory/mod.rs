@@ -6,6 +6,7 @@ mod clean_shutdown;
 mod damage_tests;
 mod directory_error;
 mod incarnation;
+mod leftovers;
 mod log_directory;
 mod meta_properties;
 mod neighbours;

@@ -16,6 +16,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use partition::erasure::position_of;
 use records::BatchHeader;
 use types::{Offset, TimestampMs};
 
@@ -270,6 +271,7 @@ impl LogWriter<'_> {
             if header.base_offset > expected {
                 self.note_gap()?;
             }
+            self.doubt_erasure_from(position_of(&header))?;
             expected = header.next_offset();
             headers.push(header);
         }

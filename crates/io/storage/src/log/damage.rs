@@ -88,6 +88,7 @@ pub struct SegmentCheck {
     version: ContentVersion,
     rules: BatchRules,
     pub(super) size_bytes: u64,
+    end: Offset,
     scan: Option<CheckedScan>,
     found: Vec<Damage>,
 }
@@ -97,6 +98,12 @@ impl SegmentCheck {
     #[must_use]
     pub fn segment(&self) -> Offset {
         self.rules.segment
+    }
+
+    /// The segment's end offset when the check was planned.
+    #[must_use]
+    pub fn end_offset(&self) -> Offset {
+        self.end
     }
 
     /// Checks about `bytes` more bytes. Returns how many it has read, and whether it is done. Blocks on the disk.
@@ -187,6 +194,7 @@ impl Log {
             version: self.content_version(),
             rules: self.batch_rules(base_offset, end),
             size_bytes,
+            end,
             scan: None,
             found: Vec::new(),
         }

@@ -49,6 +49,7 @@ pub use append::PendingAppend;
 pub use compaction::cleaned_group::CleanedGroup;
 pub use compaction::cleaning::{Cleaning, CleaningStep};
 pub use compaction::cleaning_plan::{CleaningBacklog, CleaningInput};
+pub use compaction::erasure::Searched;
 pub use damage::SegmentCheck;
 pub use deferred_read::{Deferral, DeferredRead};
 pub use derived::index_check::{IndexCheck, RebuiltIndexes};

@@ -17,6 +17,7 @@ use crate::journal::JournalLink;
 use crate::log::aborted_transactions::AbortedIndex;
 use crate::log::compaction::cleaned_group::finish_swaps;
 use crate::log::compaction::cleaner_progress::CleanerProgress;
+use crate::log::compaction::erasure::ErasureProgress;
 use crate::log::damage::KnownDamage;
 use crate::log::derived::Proofs;
 use crate::log::durability::Durability;
@@ -153,6 +154,7 @@ impl Log {
             tail: TailCache::new(config.tail_cache_bytes, TailBudget::default(), start),
             reads: ReadCache::default(),
             cleaner: CleanerProgress::new(start),
+            erasure: ErasureProgress::default(),
             damage: KnownDamage::default(),
             summarised: None,
             is_changing: false,
@@ -197,6 +199,7 @@ impl Log {
         log.durability = Durability::new(input.recovery_point, found && input.clean_shutdown);
         if found {
             log.damage = KnownDamage::read(&log.files)?;
+            log.load_erased()?;
         }
         if !found
             && input

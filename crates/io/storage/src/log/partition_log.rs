@@ -30,6 +30,7 @@
 //! | `tail` | the newest batches in memory |
 //! | `reads` | the file positions where earlier reads ended |
 //! | `cleaner` | the offset up to which the log is compacted |
+//! | `erasure` | the requests of `klamm erase` that the log has applied |
 //! | `damage` | the segments that are suspect or damaged |
 
 use std::path::Path;
@@ -40,6 +41,7 @@ use types::{EpochEnd, LeaderEpoch, Offset, TopicId};
 
 use crate::log::aborted_transactions::AbortedIndex;
 use crate::log::compaction::cleaner_progress::CleanerProgress;
+use crate::log::compaction::erasure::ErasureProgress;
 use crate::log::damage::KnownDamage;
 use crate::log::durability::Durability;
 use crate::log::epoch_cache::EpochCache;
@@ -69,6 +71,7 @@ pub struct Log {
     pub(super) tail: TailCache,
     pub(super) reads: ReadCache,
     pub(super) cleaner: CleanerProgress,
+    pub(super) erasure: ErasureProgress,
     pub(super) damage: KnownDamage,
     /// The state of which the log's directory has a summary.
     pub(super) summarised: Option<Summarised>,

@@ -16,7 +16,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use partition::is_filler;
 use records::{Batch, BatchBuilder, BatchHeader, EndTransactionMarker};
-use types::{LeaderEpoch, Offset, ProducerEpoch, TimestampMs};
+use types::{LeaderEpoch, LogPosition, Offset, ProducerEpoch, TimestampMs};
 
 use crate::file_names::{CHECKSUMS, TXN_INDEX};
 use crate::file_system::OpenMode;
@@ -144,6 +144,7 @@ impl LogWriter<'_> {
     fn replace_repaired(&mut self, repaired: &RepairedSegment, now: TimestampMs) -> Result<bool, LogError> {
         let (group, base_offset) = (&repaired.group, repaired.group.closed.base_offset);
         let uncommitted = repaired.skipped_from(self.producers.high_watermark());
+        self.doubt_erasure_from(LogPosition::MIN)?;
         if repaired.doubts_aborts {
             self.doubt_aborts_from(base_offset)?;
         }

@@ -6,7 +6,7 @@
 //!
 //! - SUMMARY-1: a summary counts only while the log's directory has the same files, with the same sizes and times. An append changes a
 //!   size, and a truncation replaces `leader-epoch-checkpoint`. So no change of a log has to update its summary.
-//! - SUMMARY-2: only a synced log without damage, stored producers, and open or aborted transactions gets a summary.
+//! - SUMMARY-2: only a synced log without damage, erasures, stored producers, and open or aborted transactions gets a summary.
 //! - SUMMARY-3: a start that may have lost writes drops all summaries, because a file may have its size but not its bytes. After a clean
 //!   shutdown, that can only concern derived files, which their readers check.
 
@@ -143,6 +143,7 @@ impl Log {
             && !self.is_poisoned()
             && !self.durability.flushes().is_given_up()
             && !self.needs_healing()
+            && self.applied_erasure().is_none()
             && !self.files.suspects().any()
             && self.aborted.is_empty()
             && self.producers.are_settled(end)

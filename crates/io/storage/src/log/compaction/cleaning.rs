@@ -22,12 +22,14 @@ use std::hash::RandomState;
 use std::io;
 
 use partition::compaction::{Compacted, CompactionPass};
+use partition::erasure::Eraser;
 use partition::transaction_compaction::TransactionCompaction;
 use records::{Batch, Decoders};
 use types::{Offset, ProducerId, TimestampMs};
 
 use crate::directory_health::RESUME_BYTES;
-use crate::file_names::TXN_INDEX;
+use crate::file_names::{CHECKSUMS, TXN_INDEX};
+use crate::file_system::OpenMode;
 use crate::log::EpochEntry;
 use crate::log::compaction::cleaned_group::{CleanedGroup, Replaced};
 use crate::log::durability::LogVersion;
@@ -59,6 +61,8 @@ pub struct Cleaning {
     pub(crate) first_dirty: Offset,
     pub(crate) pass: CompactionPass<RandomState>,
     pub(crate) transactions: TransactionCompaction,
+    /// Set if the pass removes erased records, and nothing else.
+    pub(crate) eraser: Option<Eraser>,
     /// The aborted transactions that begin below this compaction pass's end offset, in the order of their markers.
     pub(crate) aborted: Vec<AbortedTransaction>,
     /// The last offset of each producer's newest batch. Compaction keeps the headers of these batches, because they
@@ -145,6 +149,12 @@ impl Cleaning {
     #[must_use]
     pub fn rules(&self) -> Option<&CompactionConfig> {
         self.config.compaction.as_ref()
+    }
+
+    /// Whether the pass only removes erased records.
+    #[must_use]
+    pub fn is_erasure(&self) -> bool {
+        self.eraser.is_some()
     }
 
     /// Runs one step of the pass, which reads and writes about `bytes` bytes. Blocks on the disk.
@@ -340,7 +350,7 @@ impl Cleaning {
                 .binary_search_by_key(&header.base_offset, |entry| entry.last_offset)
         {
             writing.had_aborted = true;
-            if self.transactions.has_batches(header.producer_id) {
+            if self.eraser.is_some() || self.transactions.has_batches(header.producer_id) {
                 writing.output.aborted.extend(self.aborted.get(at));
             }
         }
@@ -359,7 +369,12 @@ impl Cleaning {
             .output_bytes_max
             .saturating_sub(writing.output.size_bytes + writing.unread_bytes);
         let header_needed = ends_group || ends_sequence;
-        let compacted = match self.transactions.compact(&self.pass, batch, header_needed)? {
+        let compacted = match &self.eraser {
+            Some(eraser) => eraser.erase(batch)?,
+            None => self.transactions.compact(&self.pass, batch, header_needed)?,
+        };
+        let compacted = match compacted {
+            compacted if self.eraser.is_some() => compacted,
             // An aborted batch never grows, because it loses all its records.
             Compacted::Rewritten(bytes) if bytes.len() > batch.bytes.len() && bytes.len() as u64 > room => {
                 self.pass.compact_without_horizon(batch, header_needed)?
@@ -449,6 +464,13 @@ impl Cleaning {
                     &[],
                 )?;
             }
+            if self.eraser.is_some() && sources.iter().any(|source| source.index.is_none()) {
+                // An erasure doesn't wait until the aborted transactions are derived, so it proves nothing about them.
+                writing.output.is_proven = false;
+                let evidence = self.files.cleaned_path(base_offset, CHECKSUMS);
+                let created = self.files.fs().open(&evidence, OpenMode::CREATE);
+                created.during("create", &evidence)?;
+            }
             writing.output.write_indexes(self.files.fs())?;
             CleanedGroup::sync_files(&self.files, &writing.output, writing.had_aborted)
         });
@@ -475,7 +497,7 @@ impl Cleaning {
 }
 
 /// Reads the next batch and checks it, so that compaction doesn't copy a damaged batch.
-fn next_batch(scan: &mut CheckedScan) -> Result<Option<Batch>, LogError> {
+pub(super) fn next_batch(scan: &mut CheckedScan) -> Result<Option<Batch>, LogError> {
     let Some(located) = scan.next_batch()? else {
         return Ok(None);
     };

@@ -3,6 +3,7 @@
 use std::hash::RandomState;
 
 use partition::compaction::{CompactionPass, LastOffsets, bytes_for_keys};
+use partition::erasure::Eraser;
 use partition::transaction_compaction::TransactionCompaction;
 use types::{Offset, TimestampMs};
 
@@ -11,6 +12,7 @@ use crate::log::compaction::cleaning::{Cleaning, Source, Stage};
 use crate::log::compaction::tombstone_expiry::NEVER;
 use crate::log::segment_ages::cleanable_before;
 use crate::log_config::CompactionConfig;
+use crate::segment::ClosedSegment;
 
 const MILLION: u128 = 1_000_000;
 
@@ -42,6 +44,17 @@ pub struct CleaningBacklog {
     pub is_due: bool,
     /// The memory with which one pass is enough, even if all dirty records of closed segments have different keys.
     pub key_bytes: usize,
+}
+
+fn source_of(segment: &ClosedSegment, end: Offset) -> Source {
+    Source {
+        base_offset: segment.base_offset,
+        end,
+        size_bytes: segment.size_bytes,
+        created: segment.created,
+        last_append: segment.last_append,
+        index: segment.checksums.map(|known| known.index),
+    }
 }
 
 impl Log {
@@ -94,21 +107,50 @@ impl Log {
     pub fn plan_cleaning(&self, input: CleaningInput) -> Option<Cleaning> {
         let rules = self.config.compaction.as_ref().filter(|_| !self.is_poisoned())?;
         let segments = self.cleanable_segments(rules, input);
-        let first_dirty = self.first_dirty_offset();
         if !self.backlog_of(&segments, rules, input).is_due {
             return None;
         }
-        let end = segments.last()?.end;
+        self.pass_over(segments, rules.delete_retention_ms, input)
+    }
+
+    /// Plans a pass that only removes erased records, from the closed segment at `base_offset`. `None` unless that
+    /// segment is synced, and ends at or below `bound` (CLEAN-1).
+    #[must_use]
+    pub fn plan_erasure(&self, base_offset: Offset, bound: Offset, eraser: &Eraser) -> Option<Cleaning> {
+        let (segment, end) = self.segments.closed_with(base_offset)?;
+        if segment.base_offset != base_offset || segment.unsynced.is_some() || end > bound.min(self.recovery_point()) {
+            return None;
+        }
+        // While replicas aren't in sync, a pass counts no tombstone as removed.
+        let input = CleaningInput {
+            now: segment.last_append,
+            high_watermark: bound,
+            all_in_sync: false,
+            checkpointed: bound,
+            key_bytes_max: 0,
+        };
+        Some(Cleaning {
+            eraser: Some(eraser.clone()),
+            done: 0,
+            stage: Stage::Write(None),
+            ..self.pass_over(vec![source_of(segment, end)], 0, input)?
+        })
+    }
+
+    fn pass_over(&self, segments: Vec<Source>, delete_retention_ms: i64, input: CleaningInput) -> Option<Cleaning> {
+        let (start, end) = (segments.first()?.base_offset, segments.last()?.end);
+        let first_dirty = self.first_dirty_offset();
         let last_of_producers = self.producers.states().entries().filter_map(|entry| {
             let last = entry.last_batch()?;
             Some((entry.producer_id, last.last_offset))
         });
-        let aborted = self.aborted_transactions(self.segments.first_base_offset(), end);
+        let aborted = self.aborted_transactions(start, end);
         let spans = aborted
             .iter()
             .map(|entry| (entry.producer_id, entry.first_offset..entry.last_offset));
         Some(Cleaning {
             transactions: TransactionCompaction::new(spans, self.producers.states(), input.all_in_sync),
+            eraser: None,
             aborted,
             files: self.files.clone(),
             version: self.durability.version().clone(),
@@ -119,7 +161,7 @@ impl Log {
                 last: LastOffsets::new(RandomState::new(), RandomState::new(), input.key_bytes_max),
                 end,
                 now: input.now,
-                delete_retention_ms: rules.delete_retention_ms,
+                delete_retention_ms,
                 all_in_sync: input.all_in_sync,
                 decoders: records::Decoders::UNLIMITED,
             },
@@ -164,14 +206,7 @@ impl Log {
             if old.is_some_and(|time| segment.is_older(time) != Some(true)) {
                 break;
             }
-            segments.push(Source {
-                base_offset: segment.base_offset,
-                end,
-                size_bytes: segment.size_bytes,
-                created: segment.created,
-                last_append: segment.last_append,
-                index: segment.checksums.map(|known| known.index),
-            });
+            segments.push(source_of(segment, end));
         }
         segments
     }

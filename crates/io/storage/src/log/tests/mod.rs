@@ -9,6 +9,7 @@ mod crash;
 mod damage;
 mod deferred_reads;
 mod derived;
+mod erasure;
 mod fixture;
 mod flushes;
 mod full;
