@@ -4,7 +4,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use partition::IsolationLevel;
+use partition::erasure::Eraser;
+use partition::{IsolationLevel, ReadRefusal};
 use records::BatchHeader;
 use thiserror::Error;
 use tier::lookup;
@@ -96,6 +97,22 @@ pub fn awaits_download(read: &ReadResult) -> bool {
     read.remote.is_some() && read.records.is_empty()
 }
 
+/// Leaves out the records that a request of `klamm erase` covers.
+async fn without_erased(
+    mut read: ReadResult,
+    eraser: Option<Eraser>,
+    pool: &BlockingPool,
+) -> Result<ReadResult, LogReadError> {
+    let first = read.records.first().and_then(|slice| BatchHeader::parse(slice).ok());
+    if let Some(eraser) = eraser.filter(|eraser| first.is_some_and(|first| !eraser.is_beyond(&first))) {
+        let slices = std::mem::take(&mut read.records);
+        let filtered = pool.run(move || eraser.filter(&slices)).await;
+        let filtered = filtered.ok_or(ReadError::Refused(ReadRefusal::NotLeader))?;
+        read.records = filtered.map_err(|error| ReadError::Log(error.into()))?;
+    }
+    Ok(read)
+}
+
 /// The records in the bucket, if `epoch` ends among them. `local` is its end by the local log.
 fn remote_with_end(partition: &Partition, epoch: LeaderEpoch, local: Option<EpochEnd>) -> Option<RemoteRead> {
     let has_end = |remote: &RemoteRead| epoch.0 >= 0 && local.is_none_or(|end| end.end_offset <= remote.offsets.end);
@@ -154,17 +171,20 @@ impl LogReader {
                     .remote_records()
                     .is_some_and(|it| it.offsets.contains(&offset))
             };
+            // Asked before and after the read, because a rewrite may end during it, and a repair may undo one.
+            let eraser = partition.unfinished_erasure();
+            let deferring = deferring.filter(|_| eraser.is_none());
             let mut read = match partition.read_or_defer(&request, pool, deferring).await {
                 // Local retention has deleted the segment during the read.
                 Err(ReadError::Log(_)) if is_remote(request.from) => continue,
                 read => read?,
             };
             let Some(remote) = read.remote.clone() else {
-                return Ok(read);
+                return without_erased(read, partition.unfinished_erasure().or(eraser), pool).await;
             };
             let reached = self.remote()?.fill(partition, &remote, &request, &mut read)?;
             if reached < remote.offsets.end || !read.records.is_empty() {
-                return Ok(read);
+                return without_erased(read, self.replicas.shared().eraser(partition.id()), pool).await;
             }
             // The last offsets in the bucket have no records.
             (request.from, request.last_fetched_epoch) = (reached, None);

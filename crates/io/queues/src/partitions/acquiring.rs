@@ -142,6 +142,11 @@ impl LedPartition {
     pub(super) fn begin_look(&self, state: &mut LedState, replica: &Partition) -> Option<ReadView> {
         (state.is_used, state.is_abandoned) = (true, false);
         let view = self.view(state, replica)?;
+        let erasure = replica.newest_erasure();
+        if std::mem::replace(&mut state.erasure, erasure) != erasure {
+            state.read_ahead.clear();
+            state.unpacked.clear();
+        }
         let offsets = state.serving()?.on_log_start(view.log_start_offset);
         if offsets > 0 {
             tracing::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition, offsets,
@@ -164,9 +169,11 @@ impl LedPartition {
     /// Reads batches into the cache. Fails with `None` if there are none, or if they are on their way from the bucket.
     /// Their arrival wakes the share-partition like an append.
     async fn read(&self, replica: &Partition, request: &ReadRequest) -> Result<(), Option<ErrorCode>> {
+        let erasure = replica.newest_erasure();
         let read = self.read_log(replica, request).await?;
         let mut state = self.lock();
-        let is_outdated = state.settings.isolation != request.isolation || state.ending.is_some();
+        let is_outdated =
+            state.settings.isolation != request.isolation || state.ending.is_some() || state.erasure != erasure;
         if is_outdated || state.read_ahead.add(request.from, &read) {
             Ok(())
         } else {

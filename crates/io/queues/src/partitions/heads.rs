@@ -163,6 +163,7 @@ impl LedPartition {
             }
             read_request(from, READ_BYTES, state.settings.isolation)
         };
+        let erasure = replica.newest_erasure();
         let read = self.read_log(&replica, &request).await?;
         let span = if is_quick_to_unpack(&read) {
             Span::unpack(from, &read, replica.decoders())
@@ -184,6 +185,9 @@ impl LedPartition {
             Some(ErrorCode::KafkaStorageError)
         })?;
         let state = &mut *self.lock();
+        if state.erasure != erasure {
+            return Ok(());
+        }
         let (Some(share), None, false) = (&mut state.share, state.ending, span.offsets.is_empty()) else {
             return Err(None);
         };

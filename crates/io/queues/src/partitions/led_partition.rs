@@ -104,6 +104,8 @@ pub(super) struct LedState {
     pub(super) leader_epoch: LeaderEpoch,
     pub(super) read_ahead: ReadAhead,
     pub(super) unpacked: Unpacked,
+    /// The newest request of `klamm erase` that both caches respect.
+    pub(super) erasure: Option<u64>,
     /// With an order of keys: the members among which the keys are shared.
     pub(super) fetchers: BTreeMap<Arc<str>, Fetcher>,
     pub(super) tenure: Tenure,
@@ -135,6 +137,7 @@ impl LedPartition {
             leader_epoch,
             read_ahead: ReadAhead::new(Arc::clone(&services.read_ahead_bytes)),
             unpacked: Unpacked::new(Arc::clone(&services.read_ahead_bytes)),
+            erasure: None,
             fetchers: BTreeMap::new(),
             tenure: Tenure::default(),
             is_draining: false,

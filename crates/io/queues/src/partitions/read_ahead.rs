@@ -1,7 +1,7 @@
 //! The batches that a share-partition has read from the log, for the next fetches.
 //!
 //! Members take a few records at a time, often from the same batch. Without this cache, each fetch would read and check
-//! the batch again. Committed batches don't change while this broker leads, so the cache is never out of date.
+//! the batch again. While this broker leads, only `klamm erase` makes the cache out of date.
 
 use std::collections::VecDeque;
 use std::ops::Range;

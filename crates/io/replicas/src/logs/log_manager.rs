@@ -347,7 +347,7 @@ impl LogManager {
         }
     }
 
-    pub(super) fn open_directory(&self, at: usize) -> Result<&LogDirectory, LogManagerError> {
+    pub(crate) fn open_directory(&self, at: usize) -> Result<&LogDirectory, LogManagerError> {
         Ok(&self.online(at)?.directory)
     }
 

@@ -24,7 +24,7 @@ use crate::partition::Partition;
 use crate::replication::Throttle;
 
 /// Bytes that one step of a compaction pass reads. Each step is a job on the directory's thread pool.
-const STEP_BYTES: u64 = 4 << 20;
+pub(super) const STEP_BYTES: u64 = 4 << 20;
 
 /// Interval at which the cleaner checks the offsets topic, whose logs must stay small.
 const EARLY_BACKOFF: Duration = Duration::from_secs(1);
@@ -66,6 +66,14 @@ impl CleanerSettings {
         let key_bytes = configs.get(KEY_BYTES).and(read(KEY_BYTES));
         self.key_bytes.store(key_bytes.unwrap_or(0), Ordering::Relaxed);
         self.throttle.configure(configs);
+    }
+
+    /// Waits until the throttle allows these bytes, which were just read or written.
+    pub(super) async fn pace(&self, bytes: u64) {
+        self.throttle.take(usize::try_from(bytes).unwrap_or(usize::MAX));
+        while let Some(wait) = self.throttle.wait() {
+            sleep(wait).await;
+        }
     }
 
     fn backoff(&self) -> Duration {
@@ -117,11 +125,13 @@ struct DueLog {
 }
 
 /// The result of one step of a compaction pass.
-enum Passed {
+pub(super) enum Passed {
     /// The compaction pass is over.
     Over,
     /// The pass is complete, but its key map had no room for all dirty records.
     Partial,
+    /// The pass of an erasure has rewritten its segment. It has compacted nothing.
+    Erased,
     /// The pass continues. The step read and wrote this many bytes.
     Worked(u64),
 }
@@ -249,11 +259,7 @@ impl ReplicaManager {
             let is_partial = matches!(passed, Ok(Passed::Partial));
             match passed {
                 Ok(Passed::Worked(bytes)) => {
-                    let throttle = &self.cleaner.throttle;
-                    throttle.take(usize::try_from(bytes).unwrap_or(usize::MAX));
-                    while let Some(wait) = throttle.wait() {
-                        sleep(wait).await;
-                    }
+                    self.cleaner.pace(bytes).await;
                     let is_current = self.shared.confirmation.is_recent() || self.confirm_metadata().await;
                     // Also stop if the replica is moving to another log directory. Compaction would force the move to
                     // restart its copy.
@@ -261,7 +267,7 @@ impl ReplicaManager {
                         continue;
                     }
                 }
-                Ok(Passed::Over | Passed::Partial) => {}
+                Ok(Passed::Over | Passed::Partial | Passed::Erased) => {}
                 // Ignores the error, because the log was truncated or replaced during the compaction pass.
                 Err(_) if !partition.is_cleaned_by(&cleaning) => {}
                 Err(error) => partition.on_cleaning_failed(&error, &self.cleaner.failures),
@@ -275,7 +281,7 @@ impl ReplicaManager {
 
 impl Partition {
     /// Runs one step of a compaction pass. Blocks on the disk.
-    fn clean_on(&self, cleaning: &mut Cleaning) -> Result<Passed, LogError> {
+    pub(super) fn clean_on(&self, cleaning: &mut Cleaning) -> Result<Passed, LogError> {
         let metrics = self.metrics();
         match cleaning.step(STEP_BYTES)? {
             CleaningStep::More(bytes) => Ok(Passed::Worked(bytes)),
@@ -293,6 +299,7 @@ impl Partition {
                     "compacted segments");
                 Ok(Passed::Worked(0))
             }
+            CleaningStep::Done(_) if cleaning.is_erasure() => Ok(Passed::Erased),
             CleaningStep::Done(end) => {
                 self.wants_room_to_clean(false);
                 self.on_cleaned(cleaning, end)?;

@@ -10,6 +10,8 @@ mod creation;
 mod directories;
 mod directory_watch;
 mod disk_progress;
+mod erasure;
+mod erasure_status;
 mod expired_logs;
 mod idle_producers;
 mod kept_logs;

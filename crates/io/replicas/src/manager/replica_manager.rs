@@ -18,6 +18,7 @@ use types::{ErrorCode, PartitionIndex, ProducerId, TopicIdPartition, TopicName};
 
 use super::cleaner::CleanerSettings;
 use super::creation::Settings;
+use super::erasure::Erasing;
 use super::log_dir::LogDir;
 use super::moves::Moves;
 use super::reconciler::Target;
@@ -63,6 +64,7 @@ pub struct ReplicaManager {
     pub(super) has_set_aside: tokio::sync::Notify,
     pub(crate) throttles: Throttles,
     pub(crate) cleaner: CleanerSettings,
+    pub(super) erasing: Mutex<Erasing>,
 }
 
 impl ReplicaManager {
@@ -103,6 +105,7 @@ impl ReplicaManager {
             has_set_aside: tokio::sync::Notify::new(),
             throttles: Throttles::default(),
             cleaner: CleanerSettings::default(),
+            erasing: Mutex::default(),
         });
         manager.cleaner.configure(&manager.defaults);
         manager.fetchers.belong_to(&manager);

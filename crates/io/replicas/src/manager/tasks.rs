@@ -5,7 +5,8 @@ use std::sync::Arc;
 use config::ServerConfig;
 
 use super::{
-    ReplicaManager, cleaner, committer, directory_watch, disk_progress, kept_logs, maintenance, moved_logs, reconciler,
+    ReplicaManager, cleaner, committer, directory_watch, disk_progress, erasure, kept_logs, maintenance, moved_logs,
+    reconciler,
 };
 use crate::broker_shared::DiskQueues;
 use crate::fault::FaultSink;
@@ -18,6 +19,7 @@ impl ReplicaManager {
         disk_progress::start(self);
         committer::start(self);
         cleaner::start(self, config);
+        erasure::start(self);
         healing::start(self, config);
         tokio::spawn(reconciler::run(Arc::clone(self)));
         tokio::spawn(moved_logs::run(Arc::clone(self)));

@@ -19,6 +19,7 @@ mod damage_tests;
 mod deferred_records;
 mod deleted_producers;
 mod deletion;
+mod erasure;
 mod faults;
 mod flush;
 mod follower_side;

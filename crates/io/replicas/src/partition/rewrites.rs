@@ -11,7 +11,7 @@ impl State {
         Rewrites {
             compacted_below: compacted.unwrap_or_default().0,
             removal_horizon: self.log.removal_horizon().0,
-            erasure: 0,
+            erasure: self.log.applied_erasure().unwrap_or(0).cast_signed(),
         }
     }
 }
