@@ -2,7 +2,7 @@
 //!
 //! 1. Note the source's tombstones and markers above the log end. One that is missing now has no earlier records there.
 //! 2. Compare the log with the source's, and collect the values that the source has removed.
-//! 3. Read on in the source until each of them has a successor.
+//! 3. Read on in the source until each of them has a successor. `klamm erase` leaves none, but removes no tombstone either.
 //!
 //! A transaction is *unsure* if it is open here, and its marker may have been in a gap. The producer's next marker would
 //! then give it another transaction's outcome. The source still has the marker if it has one of the transaction's batches,
@@ -43,6 +43,8 @@ enum Stage {
     Note(Option<Offset>),
     Compare,
     ReadOn,
+    /// The value at this offset has no successor. It was erased there, unless the source has removed a tombstone.
+    Excuse(Offset),
 }
 
 /// An audit of one partition.
@@ -169,8 +171,14 @@ impl Audit {
     /// # Errors
     /// Why the log can't take the gap.
     pub fn on_horizon(&mut self, horizon: Option<Offset>) -> Result<AuditStep, Problem> {
+        let may_lack = horizon.is_none_or(|horizon| horizon > self.log.end);
+        match self.stage {
+            Stage::Excuse(offset) if may_lack => return Err(Problem::MissedTombstone(offset)),
+            Stage::Excuse(_) => return Ok(AuditStep::Proven(std::mem::take(&mut self.proof))),
+            Stage::Note(_) | Stage::Compare | Stage::ReadOn => {}
+        }
         let first = std::mem::take(&mut self.unsure).into_values().min();
-        match first.filter(|_| horizon.is_none_or(|horizon| horizon > self.log.end)) {
+        match first.filter(|_| may_lack) {
             Some(first) => Err(Problem::MissedMarker(first)),
             None => self.advance(),
         }
@@ -202,7 +210,8 @@ impl Audit {
                 return Ok(self.fetch(from));
             }
             if let Some(offset) = self.orphans.first(self.source.start) {
-                return Err(Problem::MissedTombstone(offset));
+                self.stage = Stage::Excuse(offset);
+                return Ok(AuditStep::Horizon);
             }
             let Some(pass) = self.orphans.next_pass() else {
                 return Ok(AuditStep::Proven(std::mem::take(&mut self.proof)));

@@ -136,7 +136,7 @@ fn a_key_that_would_stay_is_found() {
         ("a b", "_ b _", 0),
     ] {
         assert_eq!(
-            appended(own, ("", 0), source),
+            appended_with(own, ("", 0), source, None),
             Err(Problem::MissedTombstone(Offset(offset))),
             "{source}"
         );
@@ -145,10 +145,19 @@ fn a_key_that_would_stay_is_found() {
     for (offset, key) in (0..).zip(own.split(' ')) {
         let source = format!("_ _ _ _ _ _ _ {} z", own.replace(key, "_"));
         assert_eq!(
-            appended(own, ("", 0), &source),
+            appended_with(own, ("", 0), &source, Some(Offset(8))),
             Err(Problem::MissedTombstone(Offset(offset)))
         );
     }
+}
+
+#[test]
+fn a_value_that_the_source_has_erased_stops_nothing() {
+    let (own, source) = ("a b", "_ b _ c");
+    assert_eq!(
+        appended_with(own, ("", 0), source, Some(end(own))),
+        Ok(from(source, end(own)))
+    );
 }
 
 #[test]

@@ -75,7 +75,7 @@ pub async fn compare_records(
                 findings.push(skipped(Severity::Waiting, "no leader tells its stop offset"));
             } else if let Some(text) = comparison.partition(&place, stop.unwrap_or(i64::MAX)).await? {
                 let hint = "read both sides there with `klamm consume` and `klamm consume -b SOURCE:PORT`. \
-                            Before its stop, a topic that you delete here is copied again";
+                            After `klamm erase` on one side, run it on the other. Before its stop, a topic that you delete here is copied again";
                 findings.push(Finding::new(Severity::Blocking, subject(&place), text, hint));
             } else {
                 comparison.compared.partitions += 1;
@@ -84,6 +84,12 @@ pub async fn compare_records(
     }
     comparison.progress.finish();
     Ok(comparison.compared)
+}
+
+/// The offsets of a batch without records.
+fn emptied(batch: &records::Batch) -> Option<Range<i64>> {
+    let header = &batch.header;
+    (header.record_count == 0).then(|| header.base_offset.0..header.next_offset().0)
 }
 
 impl Comparison<'_> {
@@ -121,6 +127,8 @@ impl Comparison<'_> {
         loop {
             match tokio::try_join!(own.next(), source.next())? {
                 (Some(own), Some(source)) if own.bytes == source.bytes => self.compared.bytes += own.bytes.len() as u64,
+                // A batch that `klamm erase` has emptied keeps a timestamp that depends on the order of the requests.
+                (Some(own), Some(source)) if emptied(&own).is_some_and(|own| Some(own) == emptied(&source)) => {}
                 (own, source) => return Ok(own.iter().chain(&source).map(|batch| batch.header.base_offset.0).min()),
             }
             let bytes = self.compared.bytes;
