@@ -3,6 +3,7 @@
 //! RESTORE-5: a new cluster starts empty only if the bucket has no points, or with `klamm.bucket.restore=none`.
 //! RESTORE-7: a restore begins only if its point has all objects with their sizes, or with the option `partial`.
 //! It also waits for a first user, if no administrator could log in afterwards.
+//! RESTORE-9: the newest point's requests of `klamm erase` also apply to an older point.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,9 +22,9 @@ use metadata::proto::{RestoreRequest, RestoredLog};
 use parking_lot::Mutex;
 use tier::points::generation_of;
 use tier::proto::{Point, Snapshot};
-use tier::restore::{Lineage, address, choose_point, describe, heirs, may_begin};
+use tier::restore::{Lineage, address, choose_point, continuations, describe, heirs, may_begin};
 use tokio::time::Instant;
-use types::{Clock, ClusterId, MetadataOffset, TimestampMs};
+use types::{Clock, ClusterId, LeaderEpoch, LogPosition, MetadataOffset, Offset, TimestampMs, TopicIdPartition};
 
 use crate::addresses::advertised_listeners;
 use crate::environment::NodeEnvironment;
@@ -196,15 +197,57 @@ impl BucketPoints {
         ))
     }
 
+    /// The last metadata of the point's cluster, and of those that have continued it (RESTORE-9).
+    async fn newest_images(&self, name: &str) -> Result<Vec<MetadataImage>, Box<dyn std::error::Error + Send + Sync>> {
+        let (all, mut images) = (lineages(&*self.bucket, &self.config).await?, Vec::new());
+        let seal_key = self.config.seal_key.as_ref().map(|key| key.expose());
+        for lineage in continuations(&all, name, &self.config.restore_options) {
+            let later = lineage.points.rsplit(|point| point.name == name).next();
+            for newest in later.unwrap_or_default().iter().rev() {
+                let opened = match self.snapshot_of(&newest.name).await {
+                    Err(error) if !error.is_loss() => return Err(error.into()),
+                    Err(error) => Err(error.to_string()),
+                    Ok((name, snapshot)) => {
+                        open_snapshot(&name, &snapshot, seal_key).map_err(|error| error.to_string())
+                    }
+                };
+                let image = opened.and_then(|batch| {
+                    MetadataImage::from_snapshot(MetadataOffset(0), batch.records).map_err(|error| error.to_string())
+                });
+                match image {
+                    Ok(image) => {
+                        images.push(image);
+                        break;
+                    }
+                    Err(reason) => tracing::warn!(
+                        point = newest.name,
+                        reason,
+                        hint = "repeat the requests of `klamm erase` from that time",
+                        "the restore can't read a later point"
+                    ),
+                }
+            }
+        }
+        Ok(images)
+    }
+
+    async fn snapshot_of(&self, point: &str) -> Result<(String, Snapshot), BucketError> {
+        let point: Point = load(&*self.bucket, point).await?;
+        let snapshot = load(&*self.bucket, &point.snapshot).await?;
+        Ok((point.snapshot, snapshot))
+    }
+
     async fn read(&self, name: &str) -> Result<RestorePoint, Box<dyn std::error::Error + Send + Sync>> {
         let point: Point = load(&*self.bucket, name).await?;
         let snapshot: Snapshot = load(&*self.bucket, &point.snapshot).await?;
         let generation_count = self.bucket.folders().await?.len().try_into()?;
         let seal_key = self.config.seal_key.as_ref().map(|key| key.expose());
-        let records = open_snapshot(&point.snapshot, &snapshot, seal_key)?.records;
+        let mut records = open_snapshot(&point.snapshot, &snapshot, seal_key)?.records;
         let lost = MetadataImage::from_snapshot(MetadataOffset(0), records.iter().cloned())?;
         // The restore raises an old level.
         self.release.check(lost.level().max(self.release.oldest))?;
+        let newer = self.newest_images(name).await?;
+        records.extend(lost.later_erasures(&newer, |id| end_in(&point, &lost, id)));
         let authorizer = self.security.authorizer();
         if !lost.acls().is_empty() && authorizer.is_none() {
             return Err("it has ACLs, which this node wouldn't enforce: set authorizer.class.name on all nodes".into());
@@ -261,6 +304,19 @@ fn warn_of_guesses(all: &[Lineage], point: &PointName, until: Option<TimestampMs
             hint = "if that was a trial, empty the disks and set klamm.bucket.restore=latest@GENERATION",
             "the restore takes a cluster that was itself restored"
         );
+    }
+}
+
+/// The place above a partition's records in the point. Later mirrored records may have an epoch below the leader's.
+fn end_in(point: &Point, lost: &MetadataImage, id: TopicIdPartition) -> LogPosition {
+    let Some(entry) = point.partition(id).filter(|_| lost.is_mirrored(id.topic_id)) else {
+        return LogPosition::MAX;
+    };
+    let mark = lost.partition(id).and_then(|partition| partition.tier.as_ref());
+    let epochs = [entry.last_batch.map(|it| it.epoch), mark.map(|it| it.last_epoch)];
+    LogPosition {
+        epoch: LeaderEpoch(epochs.into_iter().flatten().max().unwrap_or(-1)),
+        offset: Offset(entry.end_offset),
     }
 }
 

@@ -166,6 +166,19 @@ pub fn choose_point<'a>(
     }
 }
 
+/// The generation of `point`, and those that have continued it in place. Their requests to erase records also apply to a
+/// restore of the point. Those of a test copy don't.
+#[must_use]
+pub fn continuations<'a>(all: &'a [Lineage], point: &str, options: &RestoreOptions) -> Vec<&'a Lineage> {
+    let mut found = Vec::from_iter(all.iter().filter(|one| one.name() == generation_of(point)));
+    while let Some(heir) = all.iter().find(|heir| {
+        found.iter().all(|one| one.name() != heir.name()) && found.iter().any(|one| heir.replaces(one, options))
+    }) {
+        found.push(heir);
+    }
+    found
+}
+
 /// The generations that were restored from that of `point`, and whose own records a restore of it leaves out. `own` is
 /// the [`address`] of the restoring node.
 ///
