@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
-    AclCommand, ApplyArgs, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, ExportArgs, GetArgs,
+    AclCommand, ApplyArgs, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, EraseArgs, ExportArgs, GetArgs,
     GroupCommand, HealthcheckArgs, LogCommand, LoginArgs, LogoutArgs, MirrorCommand, PointCommand, PolicyCommand,
     ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand, TopArgs, TopicCommand, TransactionCommand, UserCommand,
 };
@@ -44,6 +44,8 @@ pub(crate) enum Command {
     /// Describe the metadata quorum, change its voters, recover it.
     #[command(subcommand)]
     Quorum(QuorumCommand),
+    /// Erase the records of some keys from every copy of a topic, and check that none is left.
+    Erase(Box<EraseArgs>),
     /// List, rescue and discard the logs that brokers have set aside.
     #[command(subcommand)]
     Log(LogCommand),
@@ -141,6 +143,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Apply(args) => return runtime()?.block_on(args.run()),
         Command::Cluster(command) => command.run(&runtime()?),
         Command::Quorum(command) => command.run(&runtime()?),
+        Command::Erase(args) => runtime()?.block_on(args.run()),
         Command::Log(command) => command.run(&runtime()?),
         Command::Mirror(command) => command.run(&runtime()?),
         Command::Bucket(AnyBucketCommand::Store(command)) => runtime()?.block_on(command.run()),

@@ -18,6 +18,21 @@ const PARTITIONS_AT_ONCE: usize = 8;
 const PIECES_AT_ONCE: usize = 16;
 
 impl Tier {
+    /// The time of the bucket's oldest restore point, in any generation.
+    ///
+    /// # Errors
+    /// The bucket can't be listed.
+    pub async fn oldest_point(&self) -> Result<Option<types::TimestampMs>, bucket::BucketError> {
+        let all = bucket::catalogue::generations(&*self.bucket).await?;
+        Ok(all.iter().filter_map(|it| Some(it.points.first()?.time)).min())
+    }
+
+    /// How long the bucket may have an object after its last use.
+    #[must_use]
+    pub fn erased_within(&self) -> std::time::Duration {
+        ::tier::sweep::erased_within(self.config.keep)
+    }
+
     /// Describes the tiered records of these marks. It reads the last byte of each piece, and no records.
     pub async fn inspect_kept(&self, marks: Vec<TierMark>, retention: Retention) -> Vec<TieredLog> {
         let deadline = Instant::now() + CHECK_WITHIN;

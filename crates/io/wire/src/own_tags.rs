@@ -76,6 +76,10 @@ pub const ACTIVITY_TAG: i32 = 10_340;
 /// `KeptReply`.
 pub const KEPT_TAG: i32 = 10_360;
 
+/// In a DescribeCluster request, this tag has an `EraseCall` of `proto/erasure.proto`. In the response, its value is the
+/// `EraseReply`.
+pub const ERASE_TAG: i32 = 10_800;
+
 /// In an OffsetFetch request, this tag has a `SavedOffsetsCall` of `proto/saved_offsets.proto`. In the response, its value
 /// is the `SavedOffsetsReply`.
 pub const SAVED_OFFSETS_TAG: i32 = 10_380;
@@ -174,6 +178,7 @@ own_calls! {
     BALANCE_TAG in DescribeClusterRequest: BalanceCall => BalanceReply,
     ACTIVITY_TAG in DescribeClusterRequest: ActivityCall => ActivityReply,
     KEPT_TAG in DescribeClusterRequest: KeptCall => KeptReply,
+    ERASE_TAG in DescribeClusterRequest: EraseCall => EraseReply,
     SAVED_OFFSETS_TAG in OffsetFetchRequest: SavedOffsetsCall => SavedOffsetsReply,
     SAVED_GROUPS_TAG in ListGroupsRequest: SavedGroupsCall => SavedGroupsReply,
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,

@@ -11,6 +11,7 @@
 //! * `one_record`: writes one record without librdkafka. `key_places`: the partitions that have a key.
 //! * `fetch_window`: the Fetches that read a partition, also backward.
 //! * `as_code`: exports a cluster, and makes it match files.
+//! * `erase`: removes the records of keys, and checks that no copy is left.
 //! * `dry_run`: what a change would do, by the cluster's own rules.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `share_consumer`: a member of a share group.
@@ -40,6 +41,7 @@ mod connection_sources;
 pub mod controllers;
 pub mod disconnect;
 pub mod dry_run;
+pub mod erase;
 pub mod error_advice;
 pub mod explain;
 pub mod fetch_window;

@@ -2,7 +2,7 @@
 //! users, transactions, quotas, mirrors, schemas, profiles, the health check.
 //!
 //! Each file holds one command, with its arguments and its output. The requests are in the `admin` crate and use only
-//! Kafka's protocol, so all but `audit`, `log`, `point`, `top` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
+//! Kafka's protocol, so all but `audit`, `erase`, `log`, `point`, `top` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
 //! top-level commands.
 
 mod acl;
@@ -12,6 +12,7 @@ mod cluster;
 mod completion;
 mod config;
 mod consume;
+mod erase;
 mod group;
 mod healthcheck;
 mod log;
@@ -41,6 +42,7 @@ pub use completion::CompletionArgs;
 pub use config::ConfigCommand;
 pub use consume::{ConsumeArgs, GetArgs};
 pub use desired::json_schema as json_schema_of_files;
+pub use erase::EraseArgs;
 pub use group::GroupCommand;
 pub use healthcheck::{HealthcheckArgs, is_ready};
 pub use log::LogCommand;

@@ -132,7 +132,7 @@ async fn catch_up(broker: &BrokerContext, names: Vec<String>) -> Result<Vec<Dele
     Ok(answer.previews)
 }
 
-async fn current_image(broker: &BrokerContext) -> Result<Arc<MetadataImage>, ApiError> {
+pub(super) async fn current_image(broker: &BrokerContext) -> Result<Arc<MetadataImage>, ApiError> {
     catch_up(broker, Vec::new()).await?;
     Ok(broker.shared.image.load_full())
 }

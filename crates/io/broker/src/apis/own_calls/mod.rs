@@ -5,6 +5,7 @@ pub(super) mod audit_call;
 pub(super) mod balance_call;
 pub(super) mod disconnect_call;
 pub(super) mod dry_run_call;
+pub(super) mod erase_call;
 pub(super) mod events_call;
 pub(super) mod kept_call;
 pub(super) mod make_point;

@@ -1,0 +1,399 @@
+//! The calls of `klamm erase`, in a tagged field of DescribeCluster. Keys arrive in clear text. Only tombstones store them.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::{Operation, Resource, ResourceType};
+use bytes::Bytes;
+use metadata::control::check_erasable;
+use metadata::levels::Level;
+use metadata::proto::control_request::Request;
+use metadata::proto::control_response::Response;
+use metadata::proto::erase_call::Call;
+use metadata::proto::{EraseCall, EraseReply, Erasure, ErasureDescription, ErasurePlace, ErasureState};
+use metadata::proto::{KeyCount, LetterCopy, Message};
+use metadata::record::uuid_bytes;
+use metadata::{ConfigResource, ERASED_KEYS_MAX, MetadataImage};
+use partition::{Acks, IsolationLevel};
+use records::{Batch, BatchBuilder, BatchError, Decoders, NewRecord, Tail, batches};
+use replicas::{KafkaError, Partition, ReadRequest, awaits_download};
+use tokio::time::{Instant, sleep, timeout};
+use types::{ErrorCode, LogPosition, Offset, PartitionIndex, TopicName};
+use wire::OwnCall as _;
+use wire::messages::DescribeClusterResponse;
+
+use super::kept_call::current_image;
+use crate::apis::access::{RequestAccess, denied};
+use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, mismatched};
+use crate::clients::ClientConnection;
+use crate::context::BrokerContext;
+
+/// The limit of a call, which also bounds a batch of tombstones.
+const CALL_BYTES_MAX: usize = 5 << 20;
+/// A count answers after this time, and the client asks for the rest.
+const COUNT_TIME: Duration = Duration::from_secs(1);
+const READ_BYTES: usize = 1 << 20;
+const DOWNLOAD_PAUSE: Duration = Duration::from_millis(20);
+/// The longest wait for the commit of tombstones, or for a listing of the bucket.
+const WAIT: Duration = Duration::from_secs(5);
+
+pub(crate) async fn handle(
+    broker: &BrokerContext,
+    client: &ClientConnection,
+    access: &RequestAccess<'_>,
+    call: Bytes,
+) -> DescribeClusterResponse {
+    let reply = answer(broker, client, access, call).await;
+    EraseCall::response(&reply.unwrap_or_else(|error| EraseReply {
+        error_code: error.code.code().into(),
+        error_message: error.message,
+        ..EraseReply::default()
+    }))
+}
+
+async fn answer(
+    broker: &BrokerContext,
+    client: &ClientConnection,
+    access: &RequestAccess<'_>,
+    call: Bytes,
+) -> Result<EraseReply, ApiError> {
+    let decoded = (call.len() <= CALL_BYTES_MAX).then(|| EraseCall::decode(call).ok());
+    let mut asked = decoded.flatten().unwrap_or_default();
+    let call = asked.call.take().filter(|_| asked.keys.len() <= ERASED_KEYS_MAX);
+    let call = call.ok_or_else(|| ApiError::new(ErrorCode::InvalidRequest, "the call is malformed or too large"))?;
+    let (name, mut reply) = (asked.topic.as_str(), EraseReply::default());
+    let operation = match call {
+        Call::Describe(_) if name.is_empty() => None,
+        Call::Describe(_) | Call::Check(_) if asked.keys.is_empty() => Some(Operation::Describe),
+        _ => Some(Operation::Delete),
+    };
+    if let Some(operation) = operation {
+        access
+            .check(operation, Resource::topic(name))
+            .map_err(|_| denied(ResourceType::Topic))?;
+    }
+    let image = match call {
+        Call::CountFrom(_) | Call::Seal(_) => broker.shared.image.load_full(),
+        _ => current_image(broker).await?,
+    };
+    if image.level() < Level::ERASED_KEYS {
+        let message = "this command needs a finished upgrade: run `klamm cluster upgrade finish`";
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
+    }
+    if !asked.keys.is_empty() {
+        // So no tombstone is written for a request that the controller would refuse.
+        check_erasable(&image, name, asked.keys.len()).map_err(|error| ApiError::new(error.code, error.message))?;
+    }
+    let request = match call {
+        Call::Describe(_) => {
+            reply.description = Some(describe(broker, access, &image, name).await);
+            return Ok(reply);
+        }
+        Call::CountFrom(from) => {
+            let partition = leader(broker, &asked)?;
+            reply.count = Some(count(broker, &partition, &asked.keys, Offset(from)).await?);
+            return Ok(reply);
+        }
+        Call::Seal(_) => {
+            let partition = leader(broker, &asked)?;
+            reply.end = Some(seal(broker, &partition, asked.keys).await?.into());
+            return Ok(reply);
+        }
+        Call::Check(_) => {
+            reply.id = image.erasures().requests_for(name).next_back().map_or(0, |it| it.id);
+            reply.places = broker.replicas.erasure_places(&image, name).await;
+            reply.places.extend(kept_objects(&image, name));
+            return Ok(reply);
+        }
+        Call::Store(mut request) => {
+            request.keeps_tombstones = is_compacted(broker, &image, name);
+            request.digests = image.key_hasher().digests(&asked.keys);
+            (request.topic, request.topic_id) = (asked.topic, asked.topic_id);
+            Request::Erase(request)
+        }
+        Call::Change(mut change) => {
+            change.topic = asked.topic;
+            Request::ChangeErasures(change)
+        }
+    };
+    match ask_controller(broker, client, request, DEFAULT_TIMEOUT_MS).await? {
+        Response::Erase(response) | Response::ChangeErasures(response) => reply.id = response.id,
+        _ => return Err(mismatched()),
+    }
+    Ok(reply)
+}
+
+fn is_compacted(broker: &BrokerContext, image: &MetadataImage, name: &str) -> bool {
+    image.topic(name).is_some() && broker.replicas.settings(image, &TopicName::new(name)).compacted
+}
+
+fn leader(broker: &BrokerContext, asked: &EraseCall) -> Result<Arc<Partition>, ApiError> {
+    let found = broker
+        .replicas
+        .partition_by_name(&asked.topic, PartitionIndex(asked.partition));
+    let partition = found.map_err(|code| ApiError::new(code, "this broker doesn't have the partition"))?;
+    if uuid_bytes(partition.id().topic_id.0) != asked.topic_id {
+        let message = "the topic was deleted and created again meanwhile";
+        return Err(ApiError::new(ErrorCode::UnknownTopicId, message));
+    }
+    Ok(partition)
+}
+
+fn failed(error: &(impl KafkaError + std::fmt::Display)) -> ApiError {
+    ApiError::new(error.code(), error.to_string())
+}
+
+fn not_leader() -> ApiError {
+    ApiError::new(ErrorCode::NotLeaderOrFollower, "this broker doesn't lead the partition")
+}
+
+fn unreadable(error: &BatchError) -> ApiError {
+    ApiError::new(ErrorCode::InvalidRecord, error.to_string())
+}
+
+/// Finds the records of some keys.
+struct Counter {
+    /// The position of each key in the call.
+    keys: HashMap<Bytes, u32>,
+    skips_tombstones: bool,
+    decoders: Decoders,
+    next: Offset,
+    records: u64,
+    found: BTreeSet<u32>,
+}
+
+impl Counter {
+    fn add(&mut self, slices: &[Bytes]) -> Result<(), BatchError> {
+        for batch in slices.iter().flat_map(|slice| batches(slice, Tail::Whole)) {
+            let batch = batch?;
+            for record in batch.stream(&self.decoders).filter(|_| !batch.header.is_control()) {
+                let record = record?;
+                let counts = record.offset >= self.next && (record.value.is_some() || !self.skips_tombstones);
+                if let Some(index) = record.key.and_then(|key| self.keys.get(&key)).filter(|_| counts) {
+                    self.records += 1;
+                    self.found.insert(*index);
+                }
+            }
+            self.next = self.next.max(batch.header.next_offset());
+        }
+        Ok(())
+    }
+}
+
+async fn count(
+    broker: &BrokerContext,
+    partition: &Partition,
+    keys: &[Bytes],
+    from: Offset,
+) -> Result<KeyCount, ApiError> {
+    let (began, end) = (Instant::now(), partition.read_view().high_watermark);
+    partition.leader_epoch().ok_or_else(not_leader)?;
+    let mut counter = Counter {
+        keys: keys.iter().cloned().zip(0..).collect(),
+        skips_tombstones: partition.settings().compacted,
+        decoders: partition.decoders().clone(),
+        next: from,
+        records: 0,
+        found: BTreeSet::new(),
+    };
+    while began.elapsed() < COUNT_TIME {
+        counter.next = counter.next.max(partition.read_view().log_start_offset);
+        if counter.next >= end {
+            break;
+        }
+        let request = ReadRequest {
+            from: counter.next,
+            max_bytes: READ_BYTES,
+            min_one: true,
+            leader_epoch: None,
+            last_fetched_epoch: None,
+            from_follower: false,
+            isolation: IsolationLevel::ReadUncommitted,
+        };
+        let read = broker.reader.read(partition, &request).await;
+        let read = read.map_err(|error| failed(&error))?;
+        if awaits_download(&read) {
+            sleep(DOWNLOAD_PAUSE).await;
+        } else if read.records.is_empty() {
+            counter.next = end;
+        } else {
+            let job = move || counter.add(&read.records).map(|()| counter);
+            let counted = broker.replicas.pool().run(job).await.ok_or_else(not_leader)?;
+            counter = counted.map_err(|error| unreadable(&error))?;
+        }
+    }
+    Ok(KeyCount {
+        records: counter.records,
+        found: counter.found.into_iter().collect(),
+        next_offset: counter.next.0,
+        end_offset: end.0,
+    })
+}
+
+/// The end is the offset of the tombstones. So they delete no record that the request doesn't cover.
+async fn seal(broker: &BrokerContext, partition: &Arc<Partition>, keys: Vec<Bytes>) -> Result<LogPosition, ApiError> {
+    let end = partition.erasure_end().ok_or_else(not_leader)?;
+    if keys.is_empty() {
+        return Ok(end);
+    }
+    if !partition.settings().compacted {
+        return Err(ApiError::new(ErrorCode::InvalidRequest, "the topic isn't compacted"));
+    }
+    let (timestamp, mut builder) = (broker.shared.clock.now(), BatchBuilder::new());
+    for key in keys {
+        builder.append(NewRecord {
+            timestamp,
+            key: Some(key),
+            ..NewRecord::default()
+        });
+    }
+    let batch = builder.finish().and_then(|bytes| Batch::parse(&bytes));
+    let batch = batch.map_err(|error| unreadable(&error))?;
+    let append = move |partition: &Partition| partition.append(batch, Acks::All, Some(end.epoch));
+    let appended = broker.replicas.on_disk_of(partition, append).await;
+    let appended = appended.ok_or_else(not_leader)?.map_err(|error| failed(&error))?;
+    let offset = appended.base_offset;
+    let committed = timeout(WAIT, appended.committed()).await;
+    committed
+        .unwrap_or(Err(ErrorCode::RequestTimedOut))
+        .map_err(|code| ApiError::new(code, "the tombstones aren't committed"))?;
+    Ok(LogPosition { offset, ..end })
+}
+
+/// No leader uploads a deleted topic again.
+fn kept_objects(image: &MetadataImage, name: &str) -> Option<ErasurePlace> {
+    let kept = image.kept_topics().filter(|kept| !kept.marks.is_empty());
+    let deadlines = kept.filter(|kept| image.erasures().applies(name, kept.id()));
+    Some(ErasurePlace {
+        name: "backup of deleted topics".to_owned(),
+        state: ErasureState::Expiring.into(),
+        detail: "`klamm topic delete --purge` ends it earlier".to_owned(),
+        until_ms: Some(deadlines.map(|kept| kept.deadline_ms).max()?),
+    })
+}
+
+async fn describe(
+    broker: &BrokerContext,
+    access: &RequestAccess<'_>,
+    image: &MetadataImage,
+    name: &str,
+) -> ErasureDescription {
+    let (erasures, topic) = (image.erasures(), image.topic(name));
+    if name.is_empty() {
+        let mut names = BTreeSet::from_iter(erasures.requests().map(|request| &request.topic));
+        names.retain(|name| access.may_see(Operation::Describe, Resource::topic(name)));
+        return ErasureDescription {
+            topics: names.into_iter().cloned().collect(),
+            ..ErasureDescription::default()
+        };
+    }
+    let kept = image.kept_topics().filter(|it| it.name == name && !it.is_undeleted);
+    let without_digests = |request: &Erasure| Erasure {
+        digests: Bytes::new(),
+        ..request.clone()
+    };
+    let mut description = ErasureDescription {
+        topic_id: topic.map(|topic| uuid_bytes(topic.id.0)).unwrap_or_default(),
+        is_compacted: is_compacted(broker, image, name),
+        is_mirrored: topic.is_some_and(|topic| image.is_mirrored(topic.id)),
+        kept_topics: kept.count().try_into().unwrap_or(u32::MAX),
+        requests: erasures.requests_for(name).map(without_digests).collect(),
+        key_count: erasures.requests_for(name).map(|it| it.keys().len() as u64).sum(),
+        brokers: image.brokers().map(|broker| broker.id.0).collect(),
+        now_ms: broker.shared.clock.now().0,
+        letters: letter_copies(access, image, name),
+        ..ErasureDescription::default()
+    };
+    if let Some(tier) = &broker.tier {
+        description.bucket_ms = Some(tier.erased_within().as_millis().try_into().unwrap_or(i64::MAX));
+        if description.requests.first().is_some_and(|first| first.settled_ms != 0) {
+            match timeout(WAIT, tier.oldest_point()).await {
+                Ok(Ok(oldest)) => description.oldest_point_ms = oldest.map(|time| time.0),
+                Ok(Err(error)) => description.bucket_error = error.to_string(),
+                Err(_) => "the bucket hasn't answered".clone_into(&mut description.bucket_error),
+            }
+        }
+    }
+    description
+}
+
+fn letter_copies(access: &RequestAccess<'_>, image: &MetadataImage, name: &str) -> Vec<LetterCopy> {
+    let erasures = image.erasures();
+    let copies = image.configs().filter_map(|(resource, configs)| {
+        let ConfigResource::Group(group) = resource else {
+            return None;
+        };
+        let copies = configs.get("errors.deadletterqueue.copy.record.enable")?;
+        let topic = configs.get("errors.deadletterqueue.topic.name")?;
+        if !copies.trim().eq_ignore_ascii_case("true") || topic == name || image.topic(topic).is_none() {
+            return None;
+        }
+        let is_requested = erasures.requests_for(name).all(|request| {
+            let is_later = |other: &Erasure| other.topic == *topic && other.id > request.id;
+            request.keys().all(|digest| erasures.with_key(digest).any(is_later))
+        });
+        let is_visible = access.may_see(Operation::Describe, Resource::group(group));
+        Some(if is_visible {
+            LetterCopy {
+                group: group.clone(),
+                topic: topic.clone(),
+                is_requested,
+            }
+        } else {
+            LetterCopy::default()
+        })
+    });
+    copies.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::proto::{ClusterLevel, EraseRequest, ErasureChange};
+    use replicas::testing::topic_id_of;
+
+    use super::*;
+    use crate::apis::fixture::LoneBroker;
+
+    async fn ask(lone: &LoneBroker, call: &Call, keys: &[&'static str]) -> EraseReply {
+        let call = EraseCall {
+            topic: "a".to_owned(),
+            topic_id: uuid_bytes(topic_id_of("a").0),
+            partition: 0,
+            keys: keys.iter().map(|key| Bytes::from(*key)).collect(),
+            call: Some(call.clone()),
+        };
+        let response = lone.ask(1, &call.request()).await;
+        EraseCall::reply_in(&response).unwrap().unwrap()
+    }
+
+    #[tokio::test]
+    async fn only_the_status_needs_no_delete_on_the_topic() {
+        let lone = LoneBroker::secured(&["a"]).await;
+        lone.replay(ClusterLevel { level: 6 }.into()).await;
+        let denied = i32::from(ErrorCode::TopicAuthorizationFailed.code());
+        assert_eq!(ask(&lone, &Call::Check(true), &[]).await.error_code, denied);
+        lone.allow(Operation::Write, Resource::topic("a")).await;
+        assert_eq!(ask(&lone, &Call::Check(true), &[]).await.error_message, "");
+        for call in [
+            Call::Describe(true),
+            Call::CountFrom(0),
+            Call::Seal(true),
+            Call::Store(EraseRequest::default()),
+            Call::Change(ErasureChange::default()),
+        ] {
+            assert_eq!(ask(&lone, &call, &["ann"]).await.error_code, denied, "{call:?}");
+        }
+        lone.allow(Operation::Delete, Resource::topic("a")).await;
+        let refusal = ask(&lone, &Call::Seal(true), &["ann"]).await;
+        assert_eq!(refusal.error_message, "the topic isn't compacted");
+        let end = ask(&lone, &Call::Seal(true), &[]).await.end.unwrap();
+        let count = lone.context().shared.image.load().topic("a").unwrap().partitions.len();
+        let request = EraseRequest {
+            ends: vec![end; count],
+            ..EraseRequest::default()
+        };
+        let stored = ask(&lone, &Call::Store(request), &["ann"]).await;
+        assert_eq!((stored.error_message.as_str(), stored.id), ("", 1));
+    }
+}
