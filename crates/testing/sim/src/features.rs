@@ -16,10 +16,12 @@ pub(crate) enum Feature {
     Bucket,
     /// The balancer moves replicas.
     Drain,
+    /// `klamm erase`, in a topic of its own.
+    Erase,
 }
 
 impl Feature {
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Transactions,
         Self::Compaction,
         Self::Queue,
@@ -29,6 +31,7 @@ impl Feature {
         Self::Mirror,
         Self::Bucket,
         Self::Drain,
+        Self::Erase,
     ];
 }
 

@@ -131,7 +131,9 @@ pub(crate) fn newest_image(views: &[NodeView]) -> Option<Arc<MetadataImage>> {
 /// The partitions that the invariants cover: those of the producers' topics and of the coordinators.
 pub(crate) fn watched_partitions(image: &MetadataImage) -> Vec<TopicIdPartition> {
     let mut partitions = event_partitions(image);
-    let others = COMPACTED.iter().chain(&[SHARE_STATE_TOPIC, LETTERS]);
+    let others = COMPACTED
+        .iter()
+        .chain(&[SHARE_STATE_TOPIC, LETTERS, crate::combined::PEOPLE]);
     partitions.extend(others.flat_map(|topic| partitions_of(image, topic)));
     partitions
 }

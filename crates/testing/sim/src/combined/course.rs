@@ -6,6 +6,7 @@ use std::sync::Arc;
 use rand::seq::SliceRandom;
 use types::BrokerId;
 
+use super::erase::People;
 use crate::balance::{self, Balancing, VOTERS};
 use crate::clients::TOPIC;
 use crate::dialer::Site;
@@ -32,6 +33,7 @@ enum Episode {
     Drain,
     Undelete,
     UndoneReset,
+    Erase,
     Cutover,
     CopyBack,
     Restore,
@@ -53,6 +55,7 @@ pub(super) struct Course<'a, 'w> {
     pub(super) drained: Option<(Site, BrokerId)>,
     /// The features that have acted on each topic.
     pub(super) acted: BTreeMap<&'static str, Features>,
+    pub(super) people: People,
 }
 
 /// Runs all phases.
@@ -66,6 +69,7 @@ pub(crate) fn chaos(world: &mut World) -> Outcome {
             operator: None,
             drained: None,
             acted: BTreeMap::new(),
+            people: People::default(),
         };
         let (workload, mut begun) = (course.world().scenario.workload, Vec::new());
         let outcome = course.run(&mut begun);
@@ -103,6 +107,7 @@ impl Course<'_, '_> {
                 Episode::Drain => self.drain()?,
                 Episode::Undelete => self.delete_and_undelete()?,
                 Episode::UndoneReset => self.undo_reset()?,
+                Episode::Erase => self.erase()?,
                 Episode::Cutover => self.cut_over()?,
                 Episode::Restore => self.restore()?,
                 Episode::CopyBack => return self.copy_back(),
@@ -110,7 +115,8 @@ impl Course<'_, '_> {
             }
         }
         self.work()?;
-        self.judge_at_rest(Conduct::Draining)
+        self.judge_at_rest(Conduct::Draining)?;
+        self.outlast_bucket()
     }
 
     fn draw_episodes(&mut self) -> Vec<Episode> {
@@ -119,6 +125,12 @@ impl Course<'_, '_> {
         episodes.extend(self.has(Feature::Drain).then_some(Episode::Drain));
         episodes.extend(undo.then_some(Episode::Undelete));
         episodes.extend((undo && self.one_in(4)).then_some(Episode::Undelete));
+        episodes.extend(
+            self.has(Feature::Erase)
+                .then_some([Episode::Erase; 2])
+                .into_iter()
+                .flatten(),
+        );
         episodes.extend(mirror.then_some(Episode::Cutover));
         episodes.extend((bucket && !mirror && self.one_in(2)).then_some(Episode::Restore));
         episodes.shuffle(&mut self.world().dice);
@@ -194,6 +206,7 @@ impl Course<'_, '_> {
                 self.readers.push(self.sites.deleter(site));
             }
         }
+        self.watch_people();
         self.world().queue.lock().conduct = Conduct::Unruly;
         self.world().schemas.lock().begin(Phase::Everything);
         let ms = self.sites.draw(0..500);

@@ -21,6 +21,7 @@ impl Scenario {
             let odds = match feature {
                 // A second cluster doubles the cost of a run.
                 Feature::Mirror => 0.35,
+                Feature::Erase => continue,
                 Feature::Order if !features.has(Feature::Queue) => 0.0,
                 Feature::Transactions | Feature::Undo => 0.65,
                 _ => 0.5,
@@ -38,6 +39,8 @@ impl Scenario {
             addresses: draw(),
             ..FaultPlan::ALL
         };
+        // It is drawn last, so that the recorded seeds keep their other features and faults.
+        features.set(Feature::Erase, !features.has(Feature::Mirror) && dice.random_bool(0.5));
         Self {
             workload: Workload::Combined(features),
             partitions: 2,

@@ -44,10 +44,19 @@ fn seeds_that_found_faults_keep_the_promises() {
 fn nth_with(nth: u64, on: &[Feature], off: &[Feature]) -> Scenario {
     let fits = |it: &Scenario| on.iter().all(|feature| it.has(*feature)) && !off.iter().any(|feature| it.has(*feature));
     (1..)
-        .map(Scenario::combined)
+        .map(|seed| Scenario::combined(seed).with(Feature::Erase, on.contains(&Feature::Erase)))
         .filter(fits)
         .nth(usize::try_from(nth).unwrap())
         .unwrap()
+}
+
+#[test]
+fn erased_records_leave_every_disk_and_the_bucket() {
+    start_log();
+    let scenario = nth_with(0, &[Feature::Erase, Bucket], &[Mirror, Undo]);
+    let report = run(scenario, 60);
+    assert_kept(scenario.seed, &report);
+    assert!(report.faults.contains_key("erased bucket"), "{:?}", report.faults);
 }
 
 #[test]

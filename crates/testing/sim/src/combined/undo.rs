@@ -129,7 +129,7 @@ impl Course<'_, '_> {
     }
 
     /// Runs and interrupts a command until it succeeds, or `next` sees that its work is done.
-    fn repeat<T: Send + 'static>(
+    pub(super) fn repeat<T: Send + 'static>(
         &mut self,
         kind: &'static str,
         next: impl Fn(&mut World) -> Option<Procedure<T>>,

@@ -45,6 +45,7 @@ impl Course<'_, '_> {
         if self.has(Feature::Queue) {
             self.judge_queue(conduct)?;
         }
+        self.judge_people()?;
         self.note_traces();
         Ok(())
     }

@@ -17,6 +17,7 @@ use super::Violation;
 use super::compacted::CompactedLog;
 use super::high_watermark::HighWatermarks;
 use super::last_stable_offset::StableOffsets;
+use crate::combined::PEOPLE;
 use crate::fabric::NodeId;
 use crate::node::Node;
 use crate::view::{NodeView, ReplicaView, committed_after, has_older_epoch_at};
@@ -71,7 +72,9 @@ impl CommittedLog {
         }
         for view in views {
             let Some(node) = running.get(&view.node) else { continue };
-            for replica in view.replicas.values() {
+            // `combined/erase` judges the records of this topic.
+            let erased = view.image.as_ref().and_then(|image| Some(image.topic(PEOPLE)?.id));
+            for replica in view.replicas.values().filter(|it| Some(it.id.topic_id) != erased) {
                 // A replica is compared again when it has dropped the records that were given up.
                 let cut = self.fixed.get(&replica.id).and_then(|fixed| fixed.cut);
                 if cut.is_some_and(|(offset, epoch)| {

@@ -51,5 +51,5 @@ mod watch;
 pub(crate) use administrator::{Action, Administrator};
 pub(crate) use course::{Keeping, live};
 pub(crate) use schedule::chaos;
-pub(crate) use stored_log::stored_batches;
+pub(crate) use stored_log::{all_files, stored_batches};
 pub(crate) use undo::Danger;

@@ -31,6 +31,13 @@ pub(super) struct StoredLog {
     pub(super) pieces: Vec<Piece>,
 }
 
+/// The paths and contents of all files in a disk's data directories.
+pub(crate) fn all_files(disk: &MemoryFileSystem) -> Vec<(PathBuf, Bytes)> {
+    let snapshot = Snapshot::of(disk);
+    let paths = LOG_DIRS.iter().flat_map(|path| snapshot.files_below(Path::new(path)));
+    paths.map(|path| (path.clone(), snapshot.read(&path))).collect()
+}
+
 impl Snapshot {
     pub(super) fn of(disk: &MemoryFileSystem) -> Self {
         Self(disk.copy())

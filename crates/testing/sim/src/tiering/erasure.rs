@@ -40,9 +40,12 @@ impl World {
         self.hire_producers();
         self.wait_for_writes("LIVE")?;
         self.pass_hours()?;
-        self.until_erased("the bucket", KEEP_MS * 2 / 5, |world| {
-            world.leftover_in_bucket(&removed)
-        })
+        self.outlast_in_bucket(&removed)
+    }
+
+    /// Lets time pass until the bucket has none of these values.
+    pub(crate) fn outlast_in_bucket(&mut self, removed: &BTreeSet<Bytes>) -> Outcome {
+        self.until_erased("the bucket", KEEP_MS * 2 / 5, |world| world.leftover_in_bucket(removed))
     }
 
     /// The values that are aborted, or that a later record has replaced. No two records have the same value.

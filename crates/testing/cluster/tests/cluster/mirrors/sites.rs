@@ -140,6 +140,11 @@ impl Running {
         output
     }
 
+    /// The output, whatever the exit code.
+    pub(crate) fn output(mut self) -> String {
+        self.finish().1
+    }
+
     fn finish(&mut self) -> (Option<i32>, String) {
         drop(self.process.stdin.take());
         let (status, text) = (

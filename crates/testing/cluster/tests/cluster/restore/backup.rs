@@ -34,7 +34,7 @@ impl Backup {
     }
 
     /// The objects of one kind in all generations, without unfinished uploads.
-    fn objects(&self, kind: &str) -> impl Iterator<Item = PathBuf> {
+    pub(super) fn objects(&self, kind: &str) -> impl Iterator<Item = PathBuf> {
         let generations = fs::read_dir(&self.0).unwrap().flatten();
         let files = generations.flat_map(move |generation| fs::read_dir(generation.path().join(kind)));
         let finished = files

@@ -4,6 +4,7 @@ mod backup;
 mod choices;
 mod disaster;
 mod drill;
+mod erase;
 mod one_topic;
 mod points;
 mod schemas;
