@@ -39,7 +39,7 @@ section_build() {
   wait "$downloads" || cat "$logs/download"
   install_linters
   check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh tests/bucket/*.sh tests/ports/*.sh \
-    tests/kernel/*.sh tests/compat/java/{controllers,overtaking}.sh deploy/*.sh deploy/docker/root/opt/kafka/*.sh
+    tests/kernel/*.sh tests/compat/java/{controllers,overtaking}.sh tests/compat/erase/run.sh deploy/*.sh deploy/docker/root/opt/kafka/*.sh
   check actionlint actionlint
   install_python_tools
   check 'ruff, mypy and shellcheck of tests/overload' bash tests/overload/run.sh lint

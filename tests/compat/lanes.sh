@@ -4,7 +4,8 @@
 declare -A scripts=([kcat]=kcat.sh [old]=kcat-old.sh [python]=python/run.sh [java]=java/run.sh [tools]=java/tools.sh
   [side-by-side]=tools-side-by-side.sh [streams]=java/streams.sh [connect]=connect/run.sh [go]=go/run.sh [node]=node/run.sh
   [rust]=rust/run.sh [dump]=java/dump.sh [log-dirs]=java/log-dirs.sh [security]=security/run.sh [dev]=security/dev.sh
-  [dead-machine]=python/dead_machine.sh [controllers]=java/controllers.sh [order]=order/run.sh [overtaking]=java/overtaking.sh)
+  [dead-machine]=python/dead_machine.sh [controllers]=java/controllers.sh [order]=order/run.sh [overtaking]=java/overtaking.sh
+  [erase]=erase/run.sh)
 with_own_cluster='log-dirs security dev dead-machine order overtaking'
 lane_pids=()
 

@@ -20,6 +20,7 @@ for part in "$@"; do
   case $part in
     dead-machine) step clients python/run.sh ;;
     order) step jars clients "$CLIENTS_VERSION" && step clients python/run.sh && step clients go/run.sh ;;
+    erase) step jars clients "$CLIENTS_VERSION" && step clients go/run.sh ;;
     old) step clients kcat-old.sh ;;
     python | go | node | rust) step clients "$part/run.sh" ;;
     java) for version in "$CLIENTS_VERSION" "${share_versions[@]}" "${old_versions[@]}"; do step jars clients "$version"; done ;;

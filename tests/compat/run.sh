@@ -18,6 +18,7 @@
 # * security  the clients and tools with TLS, SASL and ACLs, on a cluster of their own; Apache Kafka starts with the same files
 # * dev       the client settings that `klamm dev --secure` prints, with Java, kcat, confluent-kafka and franz-go
 # * order     Java, librdkafka and franz-go in one ordered share group, on a cluster of their own; without --quick the leader changes
+#   erase     Java, librdkafka and franz-go read across the records that `klamm erase` has removed
 #   dead-machine  confluent-kafka with TLS leaves a frozen node, on a cluster of its own
 #   overtaking  Java's producer retries a batch at a new leader after ten later ones, on a cluster of its own
 #
@@ -42,7 +43,7 @@ refuse() { echo "$1" >&2 && exit 2; }
 
 # Lanes run at the same time, because most parts mostly wait. The parts of a lane run one after the other, on one cluster. Some checks of
 # side-by-side list the topics and groups of the parts before it. The last lane starts when all others have ended.
-lanes=('kcat old python java tools side-by-side controllers' 'streams connect go node rust order' 'security log-dirs dev dead-machine overtaking' dump)
+lanes=('kcat old python java tools side-by-side controllers' 'streams connect go node rust order erase' 'security log-dirs dev dead-machine overtaking' dump)
 only_prepare=false asked=()
 for argument in "$@"; do
   case $TOOLS_MODE/$argument in
