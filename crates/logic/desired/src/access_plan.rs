@@ -143,6 +143,7 @@ fn group_steps(
     };
     let denied = groups_with(Permission::Deny, |_| true);
     let [administering, barred] = [Permission::Allow, Permission::Deny].map(|it| groups_with(it, governs));
+    let [of_nodes, closed_to_nodes] = [Permission::Allow, Permission::Deny].map(|it| groups_with(it, governs_nodes));
     let mut counts = BTreeMap::<&str, usize>::new();
     for user in cluster.user_groups.values().flatten() {
         *counts.entry(user).or_default() += 1;
@@ -153,6 +154,7 @@ fn group_steps(
         let opening = first_of(&leave, &denied);
         let closing = first_of(&leave, &administering).or_else(|| first_of(&join, &barred));
         let closing = closing.filter(|_| caller.user.as_ref().is_none_or(|own| *own == user));
+        let cutting_off = first_of(&leave, &of_nodes).or_else(|| first_of(&join, &closed_to_nodes));
         let problem = if !join.is_empty() && user.starts_with("User:") {
             Some(format!("{user} would match no client: remove User: before the name"))
         } else {
@@ -176,6 +178,11 @@ fn group_steps(
                 Risk::Lockout,
                 format!("The ACLs of {group} decide whether this user, who may be you, can change ACLs."),
             );
+        } else if let Some(group) = cutting_off {
+            step.mark(
+                Risk::Lockout,
+                format!("If nodes log in as this user, the ACLs of {group} decide whether they can replicate."),
+            );
         }
         step
     });
@@ -193,6 +200,11 @@ fn governs(acl: &Acl) -> bool {
     acl.resource_type == ResourceType::Cluster && is_needed
 }
 
+/// Whether the ACL decides who may act as a node.
+fn governs_nodes(acl: &Acl) -> bool {
+    acl.resource_type == ResourceType::Cluster && matches!(acl.operation, Operation::All | Operation::ClusterAction)
+}
+
 /// Marks a new DENY or a removed ALLOW.
 fn mark_lockout(step: &mut Step, acl: &Acl, caller: &Caller, cluster: &State) {
     let may_match_caller = caller.user.as_ref().is_none_or(|own| match acl.group() {
@@ -207,9 +219,7 @@ fn mark_lockout(step: &mut Step, acl: &Acl, caller: &Caller, cluster: &State) {
             Risk::Lockout,
             "Unless you are a super user, you may be unable to change ACLs afterwards.",
         );
-    } else if acl.resource_type == ResourceType::Cluster
-        && matches!(acl.operation, Operation::All | Operation::ClusterAction)
-    {
+    } else if governs_nodes(acl) {
         step.mark(
             Risk::Lockout,
             "If nodes log in as this principal, they may be unable to replicate afterwards.",

@@ -142,6 +142,11 @@ fn changes_that_open_access_or_lock_out_are_marked() {
     assert_eq!(risks(&with("temp: a"), &with(""), me, false), [Risk::OpenAccess]);
     assert_eq!(risks(&with("ops: me"), &with("ops: a"), me, false), [Risk::Lockout]);
     assert_eq!(risks(&with("ops: a"), &with("ops: me"), me, false), []);
+    let nodes = |groups: &str| with(groups).replace("alter", "cluster-action");
+    assert_eq!(risks(&nodes("ops: node"), &nodes(""), me, false), [Risk::Lockout]);
+    assert_eq!(risks(&nodes(""), &nodes("ops: node"), me, false), []);
+    let barred = |groups: &str| nodes(groups).replace("allow", "deny");
+    assert_eq!(risks(&barred(""), &barred("ops: node"), me, false), [Risk::Lockout]);
 }
 
 fn may_read(state: &State, user: &str) -> bool {
