@@ -1,6 +1,7 @@
 //! Finishes an upgrade: raises the cluster's format level if every node supports the new level (LEVEL-2). The format
 //! level is a number that selects the formats of metadata records, calls between nodes, and files.
 
+use crate::audit::AUDIT_TOPIC;
 use crate::image::MetadataImage;
 use crate::levels::{Level, Release};
 use crate::proto::{ClusterLevel, MetadataRecord, NodeRelease};
@@ -19,6 +20,13 @@ pub(super) fn raise_level(
         return Err(format!(
             "The cluster is at level {}, and a finished upgrade can't be undone.",
             image.level()
+        ));
+    }
+    // The trail would begin with a client's records, and have that client's settings (AUDITING-5).
+    if image.level() < Level::AUDIT && level >= Level::AUDIT && image.topic(AUDIT_TOPIC).is_some() {
+        return Err(format!(
+            "The audit trail needs the name of your topic {AUDIT_TOPIC}. Copy the records that you need, and run \
+             `klamm topic delete {AUDIT_TOPIC} --purge`."
         ));
     }
     let mut obstacles = Vec::new();
@@ -49,5 +57,25 @@ pub(super) fn raise_level(
             level.release(),
             obstacles.join(", ")
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::proto::Topic;
+
+    #[test]
+    fn a_clients_topic_never_becomes_the_audit_trail() {
+        let (mut image, level) = (MetadataImage::new(), Level::OLDEST.0);
+        image.replay(&ClusterLevel { level }.into()).unwrap();
+        assert!(raise_level(&image, Level::AUDIT.0.try_into().unwrap(), &[]).is_ok());
+        let topic = Topic {
+            topic_id: vec![7; 16].into(),
+            name: AUDIT_TOPIC.to_owned(),
+        };
+        image.replay(&topic.into()).unwrap();
+        let refusal = raise_level(&image, Level::AUDIT.0.try_into().unwrap(), &[]).unwrap_err();
+        assert!(refusal.contains("--purge"), "{refusal}");
     }
 }
