@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
+use metadata::audit::AUDIT_TOPIC;
 use metadata::proto::{ClusterEvent, EventKind};
 use types::{ErrorCode, PartitionIndex, ProducerIdAndEpoch, TopicPartition, TransactionMarker, TransactionVersion};
 use wire::messages::write_txn_markers_response::{
@@ -40,6 +41,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                     partition: PartitionIndex(index),
                 };
                 let written = match permitted {
+                    // Only the topic's leader writes to it (AUDITING-5).
+                    Ok(()) if name.as_str() == AUDIT_TOPIC => Err(ErrorCode::InvalidTopicException),
                     Ok(()) => {
                         let verb = if marker.committed { "committed" } else { "aborted" };
                         let producer = requested.producer_id.0;
@@ -69,4 +72,28 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     changes.recorded().await;
     respond(&header, &response)
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::messages::TopicName;
+    use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+
+    use super::*;
+    use crate::apis::exchange::text;
+    use crate::apis::fixture::LoneBroker;
+
+    #[tokio::test(start_paused = true)]
+    async fn no_client_writes_a_marker_to_the_audit_trail() {
+        let lone = LoneBroker::with_topics(&[AUDIT_TOPIC]).await;
+        let topic = WritableTxnMarkerTopic::default()
+            .with_name(TopicName(text(AUDIT_TOPIC)))
+            .with_partition_indexes(vec![0]);
+        let marker = WritableTxnMarker::default()
+            .with_transaction_result(true)
+            .with_topics(vec![topic]);
+        let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
+        let code = lone.ask(1, &request).await.markers[0].topics[0].partitions[0].error_code;
+        assert_eq!(code, ErrorCode::InvalidTopicException.code());
+    }
 }
