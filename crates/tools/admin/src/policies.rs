@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
+use config::BrokerDefaults;
+use metadata::ConfigMap;
+use metadata::policies::{PlannedTopic, Shape, violations};
 use metadata::proto::{AlterPolicyRequest, PolicyCall};
 pub use metadata::proto::{Policy, PolicyBreach, PolicyStatus};
 use types::ErrorCode;
@@ -10,8 +13,10 @@ use wire::OwnCall as _;
 use wire::messages::DescribeClusterResponse;
 
 use crate::brokers::Brokers;
-use crate::connection::Cluster;
+use crate::configs::{ConfigResource, ResourceType, describe_each};
+use crate::connection::{Cluster, Connection};
 use crate::error_advice::accepted;
+use crate::topics::describe_one;
 
 /// The error of every function here on a cluster that has no policies. Test for it with `error.is::<Unsupported>()`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,6 +93,54 @@ pub async fn stored_bytes(brokers: &mut Brokers, only: Option<&str>) -> Result<B
         }
     }
     Ok(sums)
+}
+
+/// Fails if a policy would refuse this number of replicas, after the settings `set`. Kafka's reassignment has no
+/// `validate_only`, so this applies the controller's rules here.
+pub async fn check_replicas(
+    connection: &Connection,
+    name: &str,
+    replicas: usize,
+    set: &[(String, String)],
+) -> Result<()> {
+    let mut cluster = connection.connect().await?;
+    let mut policies = match list(&mut cluster).await {
+        Err(error) if error.is::<Unsupported>() => return Ok(()),
+        listed => listed?,
+    };
+    policies.retain(|policy| policy.covers(name));
+    if policies.is_empty() {
+        return Ok(());
+    }
+    let (topic, resource) = (
+        describe_one(&mut cluster, name).await?,
+        ConfigResource::new(ResourceType::Topic, name),
+    );
+    let entries = describe_each(&mut Brokers::reach(connection).await?, &[resource]).await?;
+    // The built-in min ISR depends on the replicas, so defaults are left to the rules.
+    let chosen = entries.into_iter().flatten().filter(|entry| !entry.is_default());
+    let mut configs = ConfigMap::from_iter(chosen.filter_map(|entry| Some((entry.key, entry.value?))));
+    configs.extend(set.iter().cloned());
+    let before = Shape {
+        partitions: topic.partitions.len(),
+        replicas: topic
+            .partitions
+            .iter()
+            .map(|it| it.replicas.len())
+            .min()
+            .unwrap_or(replicas),
+        configs: &configs,
+    };
+    let planned = [PlannedTopic {
+        name,
+        before: Some(before),
+        after: Shape { replicas, ..before },
+    }];
+    let defaults = BrokerDefaults::default();
+    let mut found = policies
+        .iter()
+        .flat_map(|policy| violations(policy, &planned, &defaults));
+    found.next().map_or(Ok(()), |violation| Err(violation.into()))
 }
 
 fn change(policy: Policy, delete: bool, validate_only: bool) -> PolicyCall {

@@ -8,6 +8,7 @@ use admin::brokers::Brokers;
 use admin::command_line::CommandLine;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType};
 use admin::groups::ordered_groups;
+use admin::policies::check_replicas;
 use admin::printable::printable;
 use admin::topics::add_partitions;
 use admin::words::join_ids;
@@ -78,6 +79,9 @@ impl AlterArgs {
             Some(factor) => replication_factor::plan(&self.connection, &mut cluster, &self.name, factor.into()).await?,
             None => Targets::new(),
         };
+        if let Some(factor) = self.replication_factor.filter(|_| self.dry_run) {
+            check_replicas(&self.connection, &self.name, factor.into(), &self.configs).await?;
+        }
         // Configurations are changed first, because a configuration change can be reverted, while added partitions
         // can't be removed.
         if configs {

@@ -44,6 +44,8 @@ fn share(reader: &mut Reader) {
     assert!(alice("policy delete 'payments.*' # exits with 1").contains("AUTHORIZATION"));
     let forever = alice("topic alter payments.refunds -c retention.ms=-1 --dry-run # exits with 1");
     assert!(forever.contains("POLICY_VIOLATION") && forever.contains("retention.ms from 0"));
+    let fewer = reader.run("klamm topic alter payments.refunds --replication-factor 2 --dry-run # exits with 1");
+    assert!(fewer.contains("at least 3 replicas"), "{fewer}");
 
     alice("produce payments.refunds kept");
     assert!(reader.run("klamm top --by policy").contains("payments.*"));
