@@ -26,6 +26,7 @@ pub struct Action<'a> {
 }
 
 /// The topic of the audit trail. It tells what all users do, so neither a wildcard nor a prefix gives access to it.
+/// The same holds for topics whose names begin with this one.
 pub const AUDIT_TOPIC: &str = "__klamm_audit";
 
 /// A resource name that is assumed to have no ACLs of its own. `authorize_any` uses it to test access to an arbitrary
@@ -74,7 +75,8 @@ impl StandardAuthorizer {
         }) {
             literal.apply(acls, requester, operation, &mut verdict);
         }
-        if resource == Resource::topic(AUDIT_TOPIC) && !self.is_meant_for_trail(acls, requester, operation) {
+        let is_trail = resource.resource_type == ResourceType::Topic && resource.name.starts_with(AUDIT_TOPIC);
+        if is_trail && !self.is_meant_for_trail(acls, requester, action) {
             return if verdict.is_allowed() {
                 Verdict::NoMatch
             } else {
@@ -87,9 +89,10 @@ impl StandardAuthorizer {
     /// Whether an ACL allows the operation on the audit trail by its name. A client that may describe the cluster needs
     /// none to see the topic's health. Other clients don't see the topic, so their patterns don't subscribe to it.
     #[cold]
-    fn is_meant_for_trail(&self, acls: &Acls, requester: Requester<'_>, operation: Operation) -> bool {
+    fn is_meant_for_trail(&self, acls: &Acls, requester: Requester<'_>, action: Action<'_>) -> bool {
+        let Action { operation, resource } = action;
         let mut named = Verdict::NoMatch;
-        if let Some(literal) = acls.tree(ResourceType::Topic).walk(AUDIT_TOPIC, |_| {}) {
+        if let Some(literal) = acls.tree(ResourceType::Topic).walk(resource.name, |_| {}) {
             literal.apply(acls, requester, operation, &mut named);
         }
         let describe = Action {

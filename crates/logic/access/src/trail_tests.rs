@@ -57,5 +57,11 @@ fn only_an_acl_with_its_name_opens_the_trail() {
             authorizer.decide(&acls, requester, action).is_allowed()
         });
         assert_eq!(allowed, expected, "{acls:?}");
+        let (operation, resource) = (Read, Resource::topic("__klamm_audit_rescued"));
+        assert!(
+            !authorizer
+                .decide(&acls, requester, Action { operation, resource })
+                .is_allowed()
+        );
     }
 }

@@ -98,7 +98,7 @@ async fn round(broker: &BrokerContext, position: &mut Option<Position>) -> Resul
         None => find_position(broker, &partition, epoch).await?,
     };
     let state = outbox.state();
-    // A log that was rescued from another cluster may have any sequence.
+    // A topic that a client created under this name in an earlier release may have any sequence.
     let in_log = at.sequence.filter(|sequence| *sequence <= state.last);
     let in_log = in_log.filter(|_| !bugs::is_planted(bugs::Bug::AuditWriterIgnoresLog));
     let lost = in_log.filter(|sequence| *sequence < state.written).map(|sequence| {

@@ -23,5 +23,5 @@ pub use access::AUDIT_TOPIC;
 pub use ocsf::{KINDS, OcsfRecord};
 pub use outbox::{OUTBOX_RECORDS_MAX, Outbox};
 pub use record::{CLIENT_ID_BYTES_MAX, OTHERS};
+pub use topic::{RESCUED_TOPIC, needs_topic, reporting_feature, topic_item};
 pub(crate) use topic::{keep_records, reports};
-pub use topic::{needs_topic, reporting_feature, topic_item};

@@ -4,6 +4,9 @@ use super::AUDIT_TOPIC;
 use crate::image::{BrokerRegistration, ConfigMap, MetadataImage};
 use crate::proto::{ConfigEntry, CreateTopicItem, SupportedFeature};
 
+/// The name under which a trail that was set aside is rescued. Its prefix gives it the same rule for ACLs.
+pub const RESCUED_TOPIC: &str = "__klamm_audit_rescued";
+
 const FEATURE: &str = "klamm.audit";
 const DAY_MS: i64 = 86_400_000;
 
@@ -55,13 +58,10 @@ pub(crate) fn reports(broker: &BrokerRegistration) -> bool {
     broker.features.iter().any(|feature| feature.name == FEATURE)
 }
 
-/// Whether the topic is missing, and neither a restore nor a rescue is about to bring it.
+/// Whether the topic is missing, and no restore is about to bring it.
 #[must_use]
 pub fn needs_topic(image: &MetadataImage) -> bool {
-    image.audit().state().is_on
-        && image.topic(AUDIT_TOPIC).is_none()
-        && image.replaced_topic(AUDIT_TOPIC).is_none()
-        && !image.is_restore_unfinished()
+    image.audit().state().is_on && image.topic(AUDIT_TOPIC).is_none() && !image.is_restore_unfinished()
 }
 
 /// The request for the topic. It has one partition, so that the trail has one order.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use metadata::TOPIC_REPLACED;
+use metadata::audit::{AUDIT_TOPIC, RESCUED_TOPIC};
 use metadata::proto::set_aside_call::Call;
 use metadata::proto::{ConfigEntry, OutlookRequest, ReplacedTopic, RescueTopicRequest, SetAsidePaths, TransactionFate};
 use metadata::record::uuid_from;
@@ -210,7 +211,8 @@ impl RescueOptions {
         found: &Found,
         planned: &[Rescue],
     ) -> Result<Option<Rescue>> {
-        let name = self.new_name.as_deref().unwrap_or(source);
+        let usual_name = if source == AUDIT_TOPIC { RESCUED_TOPIC } else { source };
+        let name = self.new_name.as_deref().unwrap_or(usual_name);
         let keeping = KEEPING.map(|(key, value)| (key.to_owned(), value.to_owned()));
         let configs = Vec::from_iter(keeping.iter().chain(&self.configs).map(|(key, value)| ConfigEntry {
             key: key.clone(),

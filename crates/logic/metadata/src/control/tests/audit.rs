@@ -207,6 +207,22 @@ fn turning_the_trail_off_and_removing_its_topic_are_recorded() {
 }
 
 #[test]
+fn no_rescue_replaces_the_topic() {
+    let (mut cluster, name) = (audited(), AUDIT_TOPIC.to_owned());
+    let rescue = RescueTopicRequest {
+        name: name.clone(),
+        replace: true,
+        ..RescueTopicRequest::default()
+    };
+    for request in [
+        Request::RescueTopic(rescue),
+        Request::SetTopicAside(SetTopicAsideRequest { name }),
+    ] {
+        assert_eq!(code(cluster.request(request).error_code), ErrorCode::PolicyViolation);
+    }
+}
+
+#[test]
 fn no_setting_lets_the_topic_forget_the_last_day() {
     for (key, value, is_allowed) in [
         ("retention.ms", Some("86399999"), false),

@@ -10,6 +10,7 @@ use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition, T
 
 use super::assignment::{check_replicas, partition_records};
 use super::create_topics::{CreateTopicError, EarlierTopics, check_name, topic_configs};
+use crate::audit::{AUDIT_TOPIC, RESCUED_TOPIC};
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MetadataImage, PartitionRegistration, broker_ids, config_record, topic_ids};
 use crate::levels::Level;
@@ -62,6 +63,7 @@ pub fn begin_replacement(
     image: &MetadataImage,
     request: &SetTopicAsideRequest,
 ) -> Result<Decision<SetTopicAsideResponse>, ApiError> {
+    check_not_trail(&request.name)?;
     let mut decision = set_topic_aside(image, request)?;
     if let Some(topic) = image.topic(&request.name) {
         check_replaceable(image)?;
@@ -87,6 +89,15 @@ pub fn begin_replacement(
     Ok(decision)
 }
 
+/// Any log can be rescued, so it could stand in for the audit trail (AUDITING-5).
+fn check_not_trail(name: &str) -> Result<(), ApiError> {
+    if name != AUDIT_TOPIC {
+        return Ok(());
+    }
+    let message = format!("no log may replace the audit trail: rescue it with --as {RESCUED_TOPIC}");
+    Err(ApiError::new(ErrorCode::PolicyViolation, message))
+}
+
 /// Below its level, the metadata can't keep the replaced topic's settings and offsets through an interruption.
 fn check_replaceable(image: &MetadataImage) -> Result<(), ApiError> {
     if image.level() >= Level::REPLACED_TOPICS {
@@ -106,6 +117,7 @@ pub fn rescue_topic(
     request: &RescueTopicRequest,
     context: &mut ControlContext<'_>,
 ) -> Result<Decision<RescueTopicResponse>, ApiError> {
+    check_not_trail(&request.name)?;
     let (name, topic_id) = (TopicName::new(&request.name), request.topic_id.clone());
     let namesake = image.topic(&request.name);
     if namesake.is_some_and(|topic| uuid_bytes(topic.id.0) == topic_id) {
