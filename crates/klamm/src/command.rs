@@ -5,9 +5,10 @@ use std::process::ExitCode;
 use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
-    AclCommand, ApplyArgs, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, EraseArgs, ExportArgs, GetArgs,
-    GroupCommand, HealthcheckArgs, LogCommand, LoginArgs, LogoutArgs, MirrorCommand, PointCommand, PolicyCommand,
-    ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand, TopArgs, TopicCommand, TransactionCommand, UserCommand,
+    AclCommand, ApplyArgs, AuditArgs, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, EraseArgs,
+    ExportArgs, GetArgs, GroupCommand, HealthcheckArgs, LogCommand, LoginArgs, LogoutArgs, MirrorCommand, PointCommand,
+    PolicyCommand, ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand, TopArgs, TopicCommand, TransactionCommand,
+    UserCommand,
 };
 use console::ConsoleArguments;
 use terminal::output::{report_error, write_bytes};
@@ -70,7 +71,7 @@ pub(crate) enum Command {
     /// Show which clients and topics load the brokers, live, and the command that sets a quota.
     Top(Box<TopArgs>),
     /// Show who has logged in, was denied, or has read, written or changed something.
-    Audit(Box<commands::AuditArgs>),
+    Audit(Box<AuditArgs>),
     /// List and describe transactions, find hanging ones, and abort them.
     #[command(subcommand)]
     Transaction(TransactionCommand),

@@ -43,6 +43,7 @@ const RECORDED_AS: &[(&str, &str)] = &[
     ("DisconnectCall", "DisconnectUser"),
     ("UserGroupsCall", "AlterUserGroups"),
     ("PolicyCall", "AlterPolicy"),
+    ("EraseCall", "Erase"),
 ];
 
 #[test]

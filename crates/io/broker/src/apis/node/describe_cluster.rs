@@ -12,16 +12,15 @@ use types::ErrorCode;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use wire::{
-    ACTIVITY_TAG, BALANCE_TAG, DISCONNECT_TAG, DRY_RUN_TAG, ERASE_TAG, EVENTS_TAG, KEPT_TAG, MIRROR_TAG, MISFITS_TAG,
-    POLICY_TAG, SCHEMA_REGISTRY_TAG, UNREACHABLE_BROKER_TAG, USAGE_TAG, USER_GROUPS_TAG,
+    ACTIVITY_TAG, AUDIT_TAG, BALANCE_TAG, DISCONNECT_TAG, DRY_RUN_TAG, ERASE_TAG, EVENTS_TAG, KEPT_TAG, MIRROR_TAG,
+    MISFITS_TAG, POLICY_TAG, SCHEMA_REGISTRY_TAG, UNREACHABLE_BROKER_TAG, USAGE_TAG, USER_GROUPS_TAG,
 };
 
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::apis::own_calls::audit_call;
 use crate::apis::own_calls::{
-    activity_call, balance_call, disconnect_call, dry_run_call, erase_call, events_call, kept_call, mirror_call,
-    misfits_call, policy_call, usage_call, user_groups_call,
+    activity_call, audit_call, balance_call, disconnect_call, dry_run_call, erase_call, events_call, kept_call,
+    mirror_call, misfits_call, policy_call, usage_call, user_groups_call,
 };
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -52,7 +51,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let response = user_groups_call::handle(&broker, &request.client, access, call.clone()).await;
         return respond(&header, &response);
     }
-    if body.unknown_tagged_fields.contains_key(&wire::AUDIT_TAG) {
+    if body.unknown_tagged_fields.contains_key(&AUDIT_TAG) {
         return respond(&header, &audit_call::handle(&broker, &access));
     }
     if let Some(call) = body.unknown_tagged_fields.get(&ERASE_TAG) {

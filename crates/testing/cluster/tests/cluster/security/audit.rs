@@ -67,6 +67,7 @@ const CHANGES: &[(&str, &str)] = &[
         "set the compatibility of subject t-value to NONE",
     ),
     ("schema delete t-value --yes", "deleted subject t-value"),
+    ("erase t k --yes --no-wait", "requested an erasure: 1 key(s) of topic t"),
     ("topic empty t --yes", "deleted the records of topic t"),
     ("topic delete t --yes", "deleted topic t"),
     ("topic undelete t --yes", "undeleted topic t"),
@@ -74,7 +75,7 @@ const CHANGES: &[(&str, &str)] = &[
 ];
 /// These need more nodes or disks, or no command sends them. The unit tests of `metadata`, `subjects` and `broker` have them.
 const ELSEWHERE: &str = "ElectLeaders AlterPartitionReassignments UnregisterBroker UpdateFeatures RenewToken ExpireToken \
-    RescueTopic SetTopicAside ChangeMirror Balance AlterReplicaLogDirs WriteTxnMarkers AddRaftVoter RemoveRaftVoter \
+    RescueTopic SetTopicAside ChangeErasures ChangeMirror Balance AlterReplicaLogDirs WriteTxnMarkers AddRaftVoter RemoveRaftVoter \
     UnregisterController DeleteSchemaVersion DeleteSchemaConfig SetSchemaMode DeleteSchemaMode";
 
 struct Audited {
