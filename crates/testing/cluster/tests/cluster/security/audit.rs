@@ -17,7 +17,7 @@ const CHANGES: &[(&str, &str)] = &[
         "set retention.ms=604800000 of topic t",
     ),
     ("acl deny eve read --topic t", "created an ACL: DENY User:eve"),
-    ("acl remove eve --topic t --yes", "deleted an ACL: DENY User:eve"),
+    ("acl remove eve --topic t", "deleted an ACL: DENY User:eve"),
     (
         "quota set --user eve producer_byte_rate=1000",
         "set a quota: producer_byte_rate",
@@ -70,7 +70,7 @@ const CHANGES: &[(&str, &str)] = &[
     ("erase t k --yes --no-wait", "requested an erasure: 1 key(s) of topic t"),
     ("topic empty t --yes", "deleted the records of topic t"),
     ("topic delete t --yes", "deleted topic t"),
-    ("topic undelete t --yes", "undeleted topic t"),
+    ("topic undelete t", "undeleted topic t"),
     ("topic delete t --purge --yes", "purged topic t"),
 ];
 /// These need more nodes or disks, or no command sends them. The unit tests of `metadata`, `subjects` and `broker` have them.
@@ -185,7 +185,7 @@ fn uses_are_summed_and_only_a_named_reader_gets_the_trail() {
     let site = &audited.site;
     site.refuses(&audited.by("wrong", "topic list"), "");
     site.refuses(&audited.by("ann", "topic describe t"), "");
-    site.run(&audited.by("admin", "acl allow ann all --topic * --yes"));
+    site.run(&audited.by("admin", "acl allow ann all --topic *"));
     for _ in 0..3 {
         site.spawn(&audited.by("ann", "produce t"))
             .input("key-secret\n")
@@ -199,7 +199,7 @@ fn uses_are_summed_and_only_a_named_reader_gets_the_trail() {
     for line in [
         "topic empty __klamm_audit --yes",
         "topic delete __klamm_audit --yes",
-        "topic alter __klamm_audit --config retention.ms=1h --yes",
+        "topic alter __klamm_audit --config retention.ms=1h",
     ] {
         site.refuses(&audited.by("admin", line), "");
     }
