@@ -68,10 +68,10 @@ fn a_key_is_found_missing_deleted_or_unknown() {
     let logs = (0..2).map(|partition| {
         let leader = cluster.leader("t", partition).unwrap();
         let node = cluster.nodes().iter().find(|node| node.id() == leader).unwrap();
-        let log = node
-            .replica_directory(&format!("t-{partition}"))
-            .join(format!("{:020}.log", 0));
-        log.metadata().unwrap().len()
+        let files = node.replica_directory(&format!("t-{partition}")).read_dir().unwrap();
+        let paths = files.map(|file| file.unwrap().path());
+        let segments = paths.filter(|path| path.extension().is_some_and(|it| it == "log"));
+        segments.map(|path| path.metadata().unwrap().len()).sum::<u64>()
     });
     assert_eq!(size(&cluster), Some(logs.sum()));
 
