@@ -20,12 +20,11 @@ pub(crate) async fn handle(
     access: RequestAccess<'_>,
     call: Bytes,
 ) -> DescribeClusterResponse {
-    let mut reply = BalanceReply::default();
-    match answer(broker, client, access, call).await {
-        Ok(status) => reply.status = Some(without_hidden_topics(access, status)),
-        Err(error) => (reply.error_code, reply.error_message) = (error.code.code().into(), error.message),
-    }
-    BalanceCall::response(&reply)
+    let reply = answer(broker, client, access, call).await.map(|status| BalanceReply {
+        status: Some(without_hidden_topics(access, status)),
+        ..BalanceReply::default()
+    });
+    BalanceCall::response(&reply_or_error!(BalanceReply, reply))
 }
 
 async fn answer(

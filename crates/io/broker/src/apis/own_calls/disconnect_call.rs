@@ -21,12 +21,13 @@ pub(crate) async fn handle(
     access: &RequestAccess<'_>,
     call: Bytes,
 ) -> DescribeClusterResponse {
-    let mut reply = DisconnectReply::default();
-    match answer(broker, client, access, call).await {
-        Ok(time_ms) => reply.time_ms = time_ms,
-        Err(error) => (reply.error_code, reply.error_message) = (error.code.code().into(), error.message),
-    }
-    DisconnectCall::response(&reply)
+    let reply = answer(broker, client, access, call)
+        .await
+        .map(|time_ms| DisconnectReply {
+            time_ms,
+            ..DisconnectReply::default()
+        });
+    DisconnectCall::response(&reply_or_error!(DisconnectReply, reply))
 }
 
 async fn answer(

@@ -26,11 +26,7 @@ pub(crate) async fn handle(
     call: Bytes,
 ) -> DescribeClusterResponse {
     let reply = answer(broker, client, access, call).await;
-    DryRunCall::response(&reply.unwrap_or_else(|error| DryRunReply {
-        error_code: error.code.code().into(),
-        error_message: error.message,
-        ..DryRunReply::default()
-    }))
+    DryRunCall::response(&reply_or_error!(DryRunReply, reply))
 }
 
 async fn answer(

@@ -45,11 +45,7 @@ pub(crate) async fn handle(
     call: Bytes,
 ) -> DescribeClusterResponse {
     let reply = answer(broker, client, access, call).await;
-    EraseCall::response(&reply.unwrap_or_else(|error| EraseReply {
-        error_code: error.code.code().into(),
-        error_message: error.message,
-        ..EraseReply::default()
-    }))
+    EraseCall::response(&reply_or_error!(EraseReply, reply))
 }
 
 async fn answer(

@@ -32,11 +32,7 @@ pub(crate) async fn handle(
     call: Bytes,
 ) -> DescribeClusterResponse {
     let reply = answer(broker, client, access, call).await;
-    KeptCall::response(&reply.unwrap_or_else(|error| KeptReply {
-        error_code: error.code.code().into(),
-        error_message: error.message,
-        ..KeptReply::default()
-    }))
+    KeptCall::response(&reply_or_error!(KeptReply, reply))
 }
 
 async fn answer(

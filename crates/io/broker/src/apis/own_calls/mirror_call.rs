@@ -28,11 +28,7 @@ pub(crate) async fn handle(
         let answered = answer_call(&broker.mirrors, Some(client.origin()), call).await;
         answered.map_err(|refusal| ApiError::new(refusal.code, refusal.message))
     };
-    let reply = answer.await.unwrap_or_else(|error| MirrorReply {
-        error_code: error.code.code().into(),
-        error_message: error.message,
-        ..MirrorReply::default()
-    });
+    let reply = reply_or_error!(MirrorReply, answer.await);
     MirrorCall::response(&reply)
 }
 

@@ -1,5 +1,16 @@
 //! The handlers of Klamm's own administration calls. [`wire::OwnCall`] names the request of Kafka that carries each.
 
+/// The reply in a `Result`, or else a reply that has only the error.
+macro_rules! reply_or_error {
+    ($reply:ident, $result:expr) => {
+        $result.unwrap_or_else(|error| $reply {
+            error_code: error.code.code().into(),
+            error_message: error.message,
+            ..$reply::default()
+        })
+    };
+}
+
 pub(super) mod activity_call;
 pub(super) mod audit_call;
 pub(super) mod balance_call;

@@ -28,17 +28,11 @@ pub(crate) async fn handle(
     access: &RequestAccess<'_>,
     call: Bytes,
 ) -> DescribeClusterResponse {
-    PolicyCall::response(&match answer(broker, client, access, call).await {
-        Ok(policies) => PolicyReply {
-            policies,
-            ..PolicyReply::default()
-        },
-        Err(error) => PolicyReply {
-            error_code: error.code.code().into(),
-            error_message: error.message,
-            ..PolicyReply::default()
-        },
-    })
+    let reply = answer(broker, client, access, call).await.map(|policies| PolicyReply {
+        policies,
+        ..PolicyReply::default()
+    });
+    PolicyCall::response(&reply_or_error!(PolicyReply, reply))
 }
 
 async fn answer(

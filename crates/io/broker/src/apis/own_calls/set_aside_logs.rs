@@ -73,11 +73,7 @@ pub(in crate::apis) async fn handle(
 
 /// The response that carries a reply.
 pub(crate) fn response(reply: Result<SetAsideReply, ApiError>) -> AlterReplicaLogDirsResponse {
-    let reply = reply.unwrap_or_else(|error| SetAsideReply {
-        error_code: error.code.code().into(),
-        error_message: error.message,
-        ..SetAsideReply::default()
-    });
+    let reply = reply_or_error!(SetAsideReply, reply);
     SetAsideCall::response(&reply)
 }
 

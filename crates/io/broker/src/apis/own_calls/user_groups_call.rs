@@ -28,11 +28,7 @@ pub(crate) async fn handle(
     call: Bytes,
 ) -> DescribeClusterResponse {
     let reply = answer(node, client, access, call).await;
-    UserGroupsCall::response(&reply.unwrap_or_else(|error| UserGroupsReply {
-        error_code: error.code.code().into(),
-        error_message: error.message,
-        ..UserGroupsReply::default()
-    }))
+    UserGroupsCall::response(&reply_or_error!(UserGroupsReply, reply))
 }
 
 async fn answer(
