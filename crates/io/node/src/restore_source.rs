@@ -32,6 +32,8 @@ use crate::environment::NodeEnvironment;
 /// After a refusal, the bucket isn't asked again for this time, or for as long as the attempt took. The founder asks twice
 /// a second.
 const REFUSAL_LASTS: Duration = Duration::from_secs(3);
+/// So many of a generation's newest points are tried for its requests of `klamm erase`. A day has thousands.
+const LATER_POINTS_MAX: usize = 16;
 
 #[derive(Debug)]
 struct BucketPoints {
@@ -203,7 +205,7 @@ impl BucketPoints {
         let seal_key = self.config.seal_key.as_ref().map(|key| key.expose());
         for lineage in continuations(&all, name, &self.config.restore_options) {
             let later = lineage.points.rsplit(|point| point.name == name).next();
-            for newest in later.unwrap_or_default().iter().rev() {
+            for newest in later.unwrap_or_default().iter().rev().take(LATER_POINTS_MAX) {
                 let opened = match self.snapshot_of(&newest.name).await {
                     Err(error) if !error.is_loss() => return Err(error.into()),
                     Err(error) => Err(error.to_string()),

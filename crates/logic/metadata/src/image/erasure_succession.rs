@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use types::{LeaderEpoch, LogPosition, Offset, TopicId, TopicIdPartition};
 
 use super::MetadataImage;
+use crate::levels::Level;
 use crate::proto::metadata_record::Record;
-use crate::proto::{Erasure, ErasureScope, MetadataRecord};
+use crate::proto::{ClusterLevel, Erasure, ErasureScope, MetadataRecord};
 use crate::record::uuid_bytes;
 
 impl MetadataImage {
@@ -105,6 +106,11 @@ impl MetadataImage {
                     }));
                 }
             }
+        }
+        if !records.is_empty() {
+            // The point may be from before the upgrade, which the cluster had finished by the time of the requests.
+            let level = Level::ERASED_KEYS.0;
+            records.insert(0, ClusterLevel { level }.into());
         }
         records
     }

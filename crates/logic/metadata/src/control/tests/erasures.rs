@@ -9,7 +9,7 @@ use super::restore;
 use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::{
-    EraseRequest, ErasureChange, ErasureEnd, RescueTopicRequest, RescuedPartition, SetTopicAsideRequest,
+    ClusterLevel, EraseRequest, ErasureChange, ErasureEnd, RescueTopicRequest, RescuedPartition, SetTopicAsideRequest,
     UndeleteTopicRequest,
 };
 use crate::record::uuid_bytes;
@@ -215,4 +215,18 @@ fn a_point_from_before_the_requests_gets_them() {
         assert!(restored.covers(id, epoch, 59));
         assert!(!restored.covers(id, restored.partition(id).leader_epoch.0, 60));
     }
+}
+
+#[test]
+fn a_point_from_before_the_upgrade_gets_the_level_of_the_requests() {
+    let mut cluster = Cluster::at(Level::OLDEST, 1);
+    cluster.start(1, false);
+    let (id, point) = (cluster.topic("t", &[1]), cluster.image.clone());
+    cluster.image.replay(&ClusterLevel { level: 6 }.into()).unwrap();
+    cluster.erase_key("t", 100);
+    let mut asked = restore::request(&point);
+    asked
+        .snapshot
+        .extend(point.later_erasures(&[cluster.image], |_| LogPosition::MAX));
+    assert!(restore::finish(restore::with_log(&[]), &asked, &[1]).covers(id, 0, 59));
 }
