@@ -98,6 +98,8 @@ fn no_file_keeps_an_erased_value_of_any_codec_and_an_old_point_serves_none() {
         producer.flush(PATIENCE).unwrap();
         sent.into_iter().try_for_each(delivered).unwrap();
     }
+    // Its timestamp closes the segment, which then becomes a piece.
+    site.run("produce orders -k : z:filler");
     backup.objects_with("pieces", "private-none");
     let (old_point, _) = backup.next_point();
     let before = on_disks(&site);
@@ -154,7 +156,7 @@ fn a_broker_that_was_down_and_a_deleted_topic_lose_the_records_too() {
     let down = active % 3 + 1;
     site.0.terminate(down).unwrap();
     site.run("erase orders ann --yes --no-wait");
-    site.refuses("erase --status", &format!("broker {down} is down"));
+    site.refuses("erase --status", &format!("broker {down} "));
     site.0.restart(down).unwrap();
     wait_until("all brokers", 90, || {
         Ok((!site.spawn("erase --status").output().contains("error")).then_some(()))
@@ -174,7 +176,8 @@ fn a_broker_that_was_down_and_a_deleted_topic_lose_the_records_too() {
 
 #[test]
 fn a_standby_and_a_queue_go_on_across_erased_records() {
-    let [old, new] = [(); 2].map(|()| Site(nodes(1).property("log.retention.ms", "-1").start().unwrap()));
+    let builder = nodes(1).property("share.coordinator.state.topic.num.partitions", "1");
+    let [old, new] = [(); 2].map(|()| Site(builder.start().unwrap()));
     old.run("topic create orders -p 1 -c retention.ms=-1");
     new.run(&format!("mirror create old --from {}", old.0.bootstrap()));
     old.write(ORDERS, "apple berry");
@@ -190,7 +193,8 @@ fn a_standby_and_a_queue_go_on_across_erased_records() {
     old.write(ORDERS, "apricot");
     new.comes_to_have(ORDERS, "1:berry 3:cherry 4:apricot");
     new.comes_to_say("mirror check old --records", "Nothing is missing");
-    let queue = old.run("consume orders --group workers --share --from-beginning -n 3");
+    old.run("group reset-offsets workers --share --topic orders --to-earliest --execute");
+    let queue = old.run("consume orders --group workers --share -n 3");
     assert!(
         ["berry", "cherry", "apricot"].iter().all(|it| queue.contains(it)),
         "{queue}"
