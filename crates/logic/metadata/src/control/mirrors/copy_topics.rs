@@ -36,6 +36,11 @@ enum CopyError {
     Unfit,
     #[error("it has more partitions here than on the source")]
     MorePartitions,
+    #[error(
+        "keys were erased in it after it had left the source, and their later records would be erased too: \
+         run `klamm erase --forget` when that erasure is finished, or delete the topic here"
+    )]
+    Erasure,
     #[error(transparent)]
     Name(#[from] CreateTopicError),
     #[error(transparent)]
@@ -133,6 +138,7 @@ fn update(
         Some(_) => {}
         None if !adopts => return Err(CopyError::NotMirrored),
         None if topic.partitions.len() > copied.source_epochs.len() => return Err(CopyError::MorePartitions),
+        None if erases_later_records(image, topic, copied) => return Err(CopyError::Erasure),
         None => {
             records.push(
                 MirrorTopic {
@@ -155,6 +161,13 @@ fn update(
         .map_or(1, |first| first.replicas.len() - first.removing.len());
     records.extend(partitions(image, topic.id, factor, copied, context)?);
     Ok(records)
+}
+
+/// Whether a request of `klamm erase` ends in an epoch that the source hasn't reached. The source's next records would lie
+/// below that end (ERASE-1).
+fn erases_later_records(image: &MetadataImage, topic: &TopicImage, copied: &CopiedTopic) -> bool {
+    let mut with_epochs = topic.partitions_with_ids().zip(&copied.source_epochs);
+    with_epochs.any(|((id, _), epoch)| image.erasures().reach(id).is_some_and(|it| it.end.epoch.0 > *epoch))
 }
 
 /// The new leader epochs make the leaders compare their logs with the successor's. They don't jump with the source's,

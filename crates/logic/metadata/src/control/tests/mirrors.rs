@@ -183,6 +183,24 @@ fn only_an_operator_makes_a_stopped_topic_follow_again() {
 }
 
 #[test]
+fn a_topic_follows_no_source_whose_next_records_an_erasure_would_cover() {
+    let (mut cluster, id) = mirroring();
+    stop(&mut cluster, &[], true);
+    let epoch = cluster.partition(id).leader_epoch.0;
+    let answer = cluster.request(Request::Erase(proto::EraseRequest {
+        topic: "orders".to_owned(),
+        topic_id: SOURCE_ID,
+        ends: vec![proto::ErasureEnd { epoch, offset: 9 }],
+        digests: Bytes::from_static(&[1; 16]),
+        keeps_tombstones: false,
+    }));
+    assert_eq!(answer.error_message, "");
+    assert!(!copy(&mut cluster, "orders", &[50], true));
+    // This source has followed the topic since its stop.
+    assert!(copy(&mut cluster, "orders", &[3_000], true));
+}
+
+#[test]
 fn only_a_successor_of_the_same_name_inherits_a_stop_also_after_a_snapshot() {
     let (mut cluster, id) = mirroring();
     stop(&mut cluster, &[], true);
