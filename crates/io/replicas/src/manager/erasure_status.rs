@@ -8,10 +8,11 @@ use std::sync::Arc;
 
 use metadata::MetadataImage;
 use metadata::proto::{ErasurePlace, ErasureState};
-use types::{TopicId, TopicIdPartition};
+use types::{LeaderEpoch, LogPosition, Offset, TopicId, TopicIdPartition};
 
 use super::ReplicaManager;
 use super::erasure::{ErasedLog, partition_of};
+use crate::log_reader::LogReader;
 use crate::logs::LogManagerError;
 use crate::partition::Partition;
 
@@ -36,11 +37,16 @@ impl Places {
 
 impl ReplicaManager {
     /// Checks the requests that `image` has for the topics of this name. There is one entry for each log and finding.
-    pub async fn erasure_places(self: &Arc<Self>, image: &MetadataImage, name: &str) -> Vec<ErasurePlace> {
+    pub async fn erasure_places(
+        self: &Arc<Self>,
+        reader: &LogReader,
+        image: &MetadataImage,
+        name: &str,
+    ) -> Vec<ErasurePlace> {
         let erasures = image.erasures();
         let topics = BTreeSet::from_iter(erasures.topics().filter(|id| erasures.applies(name, *id)));
         let mut places = Places::default();
-        self.check_replicas(image, &topics, &mut places);
+        self.check_replicas(reader, image, &topics, &mut places);
         self.check_set_aside(image, name, &topics, &mut places);
         for directory in 0..self.logs.directory_count() {
             let logs = places.logs.iter().filter(|(at, _)| *at == directory);
@@ -64,7 +70,13 @@ impl ReplicaManager {
         places.all
     }
 
-    fn check_replicas(&self, image: &MetadataImage, topics: &BTreeSet<TopicId>, places: &mut Places) {
+    fn check_replicas(
+        &self,
+        reader: &LogReader,
+        image: &MetadataImage,
+        topics: &BTreeSet<TopicId>,
+        places: &mut Places,
+    ) {
         // A log that has left the metadata is still here until it is set aside or deleted.
         let mut ids = BTreeSet::from_iter(self.table.lock().unserved().map(|(id, _)| id));
         ids.extend(self.partitions().iter().map(|partition| partition.id()));
@@ -83,7 +95,7 @@ impl ReplicaManager {
             } else {
                 places.add("replicas", ErasureState::Erased, "");
             }
-            check_bucket(image, id, &partition, places);
+            check_bucket(reader, image, id, &partition, places);
         }
     }
 
@@ -97,8 +109,9 @@ impl ReplicaManager {
         for (directory, log) in self.logs.set_aside_that(|_, note| is_covered(note) || is_foreign(note)) {
             let path = log.path.display().to_string();
             if !is_covered(&log.note) {
-                let detail =
-                    format!("{path} is from another topic of this name: rescue or discard it with `klamm log`");
+                let detail = format!(
+                    "{path} is from another topic of this name: discard it with `klamm log`, or rescue it and erase the keys again"
+                );
                 places.add(PLACE, ErasureState::Unchecked, detail);
             } else if let Some(reach) = partition_of(&log.note).and_then(|id| image.erasures().reach(id)) {
                 let applied = self.erasing.lock().set_aside.get(&log.path).copied();
@@ -146,7 +159,13 @@ impl ReplicaManager {
 }
 
 /// The leader's uploader replaces the objects whose records it has. No one rewrites the others.
-fn check_bucket(image: &MetadataImage, id: TopicIdPartition, partition: &Partition, places: &mut Places) {
+fn check_bucket(
+    reader: &LogReader,
+    image: &MetadataImage,
+    id: TopicIdPartition,
+    partition: &Partition,
+    places: &mut Places,
+) {
     let (status, name) = (partition.tier_status(), partition.name());
     let (Some(reach), Some(registration)) = (image.erasures().reach(id), image.partition(id)) else {
         return;
@@ -157,7 +176,7 @@ fn check_bucket(image: &MetadataImage, id: TopicIdPartition, partition: &Partiti
     if registration.leader.is_some() && status.leader_epoch.is_none() {
         return;
     }
-    let remote_end = status.local_start.min(reach.end.offset);
+    let remote_end = status.local_start.min(covered_end(reader, partition, reach.end));
     if status.has_remote && status.log_start < remote_end {
         let detail = format!(
             "only the bucket has offsets {} to {} of {name}. Reads leave the records out, and retention deletes them",
@@ -178,4 +197,14 @@ fn check_bucket(image: &MetadataImage, id: TopicIdPartition, partition: &Partiti
             format!("{name} isn't uploaded again yet"),
         );
     }
+}
+
+/// No record from this offset on is covered. An undelete, a rescue or a restore leaves only the epoch of a request's `end`
+/// (ERASE-4 of `metadata`).
+fn covered_end(reader: &LogReader, partition: &Partition, end: LogPosition) -> Offset {
+    if end.offset > Offset::ZERO || end.epoch.0 <= 0 {
+        return end.offset;
+    }
+    let earlier = reader.end_of_epoch(partition, LeaderEpoch(end.epoch.0 - 1));
+    earlier.map_or(Offset(i64::MAX), |it| it.end_offset)
 }

@@ -98,7 +98,7 @@ async fn answer(
         }
         Call::Check(_) => {
             reply.id = image.erasures().requests_for(name).next_back().map_or(0, |it| it.id);
-            reply.places = broker.replicas.erasure_places(&image, name).await;
+            reply.places = broker.replicas.erasure_places(&broker.reader, &image, name).await;
             reply.places.extend(kept_objects(&image, name));
             return Ok(reply);
         }

@@ -43,6 +43,20 @@ fn delete_records_and_retention_raise_the_start_within_the_bucket() {
 }
 
 #[test]
+fn an_erasure_in_a_deleted_topic_still_names_the_tiered_records_after_the_undelete() {
+    let tiered = Tiered::start(1);
+    tiered.fill(&tiered.producer(None), 0..30);
+    tiered.run("topic delete old");
+    tiered.run(&format!("erase old {:.<200} --yes --no-wait", "<0>"));
+    tiered.run("topic undelete old");
+    tiered.await_offset("latest", 30);
+    tiered.assert_holds(1..30);
+    let status = tiered.cluster.klamm(&["erase", "--status"]).unwrap();
+    let status = String::from_utf8(status.stdout).unwrap();
+    assert!(status.contains("only the bucket has offsets 0 to 29"), "{status}");
+}
+
+#[test]
 fn turning_the_tier_off_needs_consent_and_leaves_the_local_records() {
     let tiered = Tiered::start(1);
     let producer = tiered.producer(None);
