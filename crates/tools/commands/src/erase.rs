@@ -87,9 +87,11 @@ impl EraseArgs {
             .map(read_text)
             .transpose()?
             .unwrap_or_default();
-        let lines = file.lines().filter(|line| !line.is_empty());
+        let lines = key_lines(&file)?;
         let mut keys = BTreeSet::new();
         for (at, key) in self.keys.iter().map(String::as_str).chain(lines).enumerate() {
+            // A shell variable that isn't set would erase the records of everybody without a key.
+            ensure!(!key.is_empty(), "key {} is empty", at + 1);
             let bytes = if self.hex { from_hex(key) } else { Some(key.into()) };
             keys.insert(bytes.with_context(|| format!("key {} isn't hexadecimal, such as 00ff", at + 1))?);
         }
@@ -144,6 +146,24 @@ impl EraseArgs {
         }
         Ok(())
     }
+}
+
+/// An invisible character would make a key match nothing, and the status would call that erased.
+fn key_lines(file: &str) -> Result<Vec<&str>> {
+    let is_blank = |letter: char| letter.is_whitespace() || letter == '\u{feff}';
+    let mut keys = Vec::new();
+    for (at, line) in file.lines().enumerate() {
+        let key = line.trim_matches(is_blank);
+        if !key.is_empty() {
+            ensure!(
+                key == line,
+                "line {} of the file begins or ends with a blank: remove it, or use --hex if the key has it",
+                at + 1
+            );
+            keys.push(key);
+        }
+    }
+    Ok(keys)
 }
 
 fn from_hex(text: &str) -> Option<Vec<u8>> {
@@ -202,6 +222,17 @@ fn status_text(status: &ErasureStatus) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_blank_around_a_key_in_a_file_is_refused() {
+        assert_eq!(key_lines("ann\r\n\r\n \nbob b").unwrap(), ["ann", "bob b"]);
+        for wrong in ["a\nb ", "a\n\tb", "a\nb\r", "a\nb\u{a0}", "a\n\u{feff}b"] {
+            assert!(
+                key_lines(wrong).unwrap_err().to_string().contains("line 2"),
+                "{wrong:?}"
+            );
+        }
+    }
 
     #[test]
     fn a_hexadecimal_key_has_whole_bytes() {
