@@ -21,7 +21,7 @@ const REPORT_RECORDS_MAX: usize = 500;
 const CHANGE_WAIT: Duration = Duration::from_secs(2);
 /// How long a stop waits for the last report.
 const CLOSE_WAIT: Duration = Duration::from_secs(1);
-/// The longest time for which a first use waits for its report.
+/// The longest time for which a use after a pause waits for its report. A new sum doesn't wait.
 const TICK: Duration = Duration::from_secs(1);
 
 /// A node's records. The default is off, and collects nothing.
@@ -97,7 +97,12 @@ impl Collector {
     pub(crate) fn tally(&self, record: impl FnOnce() -> AuditRecord) -> Option<Arc<Tally>> {
         let now = self.settings.as_ref()?.clock.now();
         let record = record().at(now);
-        self.state.lock().sums.add(record)
+        let sums = &mut self.state.lock().sums;
+        let (known, tally) = (sums.count(), sums.add(record));
+        if sums.count() > known {
+            self.has_news.notify_one();
+        }
+        tally
     }
 
     /// Queues the record of a change that the controller doesn't see.

@@ -110,6 +110,10 @@ impl Sums {
         self.oldest_ms()
     }
 
+    pub(crate) fn count(&self) -> usize {
+        self.0.values().map(|table| table.sums.len()).sum()
+    }
+
     pub(crate) fn oldest_ms(&self) -> Option<i64> {
         let all = self.0.values().flat_map(|table| table.sums.values());
         all.filter(|sum| sum.count > 0).map(|sum| sum.first_ms).min()

@@ -108,6 +108,17 @@ fn sums_that_must_wait_lose_nothing_and_keep_the_report_incomplete() {
     assert_eq!((report.records[0].count, report.complete_ms), (2, 50));
 }
 
+#[tokio::test(start_paused = true)]
+async fn only_a_new_sum_hurries_the_next_report() {
+    let (collector, _) = collector();
+    for waits in [false, true] {
+        let began = Instant::now();
+        deny(&collector, "eve", "t");
+        collector.news().await;
+        assert_eq!(!began.elapsed().is_zero(), waits);
+    }
+}
+
 #[test]
 fn changes_beyond_the_queue_become_a_gap() {
     let (collector, _) = collector();

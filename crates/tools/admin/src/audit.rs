@@ -161,8 +161,13 @@ pub fn author(record: &OcsfRecord) -> Option<String> {
 pub fn amounts(record: &OcsfRecord) -> String {
     let count = (record.count > 1).then(|| format!("{} times", thousands(record.count)));
     let bytes = record.unmapped.map(|it| bytes_text(it.bytes));
-    let since = record.start_time.map(|ms| format!("since {}", to_second(ms)));
+    let since = earlier_start(record).map(|ms| format!("since {}", to_second(ms)));
     Vec::from_iter([count, bytes, since].into_iter().flatten()).join(", ")
+}
+
+/// The start of a sum or a gap, unless it is in the same second as the end.
+pub fn earlier_start(record: &OcsfRecord) -> Option<i64> {
+    record.start_time.filter(|ms| ms / 1_000 != record.time / 1_000)
 }
 
 /// A time without its milliseconds.

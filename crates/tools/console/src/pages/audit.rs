@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::audit::{AuditQuery, AuditTrail, KINDS, NEEDED_ACL, NO_TRAIL, OcsfRecord, author};
+use admin::audit::{AuditQuery, AuditTrail, KINDS, NEEDED_ACL, NO_TRAIL, OcsfRecord, author, earlier_start};
 use maud::{Markup, html};
 use metadata::proto::AuditKind;
 
@@ -118,7 +118,7 @@ fn line(record: &OcsfRecord) -> Markup {
             div {
                 p { (format::name(&record.message)) }
                 small {
-                    @if let Some(start_ms) = record.start_time { (format::time(start_ms)) " to " }
+                    @if let Some(start_ms) = earlier_start(record) { (format::time(start_ms)) " to " }
                     (format::time(record.time)) " · " (record.metadata.event_code)
                     @if let Some(author) = author(record) { " · " (format::name(&author)) }
                     @if record.count > 1 { " · " (format::plural(record.count, "time")) }

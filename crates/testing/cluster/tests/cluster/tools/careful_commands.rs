@@ -152,7 +152,9 @@ fn a_failed_command_makes_a_run_invalid(cluster: &Cluster) {
 
 fn internal_topics_are_marked(cluster: &Cluster) {
     let [list, _] = run(cluster, "topic list", 0);
-    let marked: Vec<&str> = list.lines().filter(|line| line.ends_with(" yes")).collect();
+    // The topic of the audit trail appears a moment after the start.
+    let is_marked = |line: &&str| line.ends_with(" yes") && !line.starts_with("__klamm_audit");
+    let marked: Vec<&str> = list.lines().filter(is_marked).collect();
     assert!(
         marked.len() == 2 && marked.iter().all(|line| line.starts_with("__")),
         "{list}"
