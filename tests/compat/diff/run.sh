@@ -74,7 +74,8 @@ start_nodes() { # start_nodes PART klamm|kafka
   done
 }
 
-run_klamm() { exec "$KLAMM_BIN" server "$1.properties"; }
+# The topic of the audit trail would shift the ids and pages of every listing of topics.
+run_klamm() { exec "$KLAMM_BIN" server "$1.properties" --override klamm.audit.enable=false; }
 
 run_kafka() {
   local java=(java "$quick" "-Dkafka.logfile=$1.log" "${broker[@]}")
