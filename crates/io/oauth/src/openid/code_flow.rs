@@ -61,10 +61,13 @@ impl Provider {
             return Err(OAuthError::refusal("the response belongs to another sign-in"));
         }
         let Some(code) = parameter(query, "code") else {
-            let [error, description] = ["error", "error_description"].map(|name| quote(&parameter(query, name).into()));
-            return Err(OAuthError::refusal(format!(
-                "the identity provider answered with the error {error} and the description {description}"
-            )));
+            let quoted = |name| parameter(query, name).map(|text| quote(&text.into()));
+            let said = Vec::from_iter(["error", "error_description"].into_iter().filter_map(quoted));
+            return Err(OAuthError::refusal(if said.is_empty() {
+                "the identity provider sent no code".to_owned()
+            } else {
+                format!("the identity provider answered {}", said.join(", "))
+            }));
         };
         // RFC 9207: the code of another provider must not be sent to this one.
         let names_itself = self.metadata().await?["authorization_response_iss_parameter_supported"] == true;
