@@ -132,7 +132,8 @@ export default [
       // The provider ends the sign-in if a refresh token is used twice.
       makeDue();
       const lists = await Promise.all([1, 2, 3].map(() => run("topic list --profile prod")));
-      for (const list of lists) assert.match(list, /^0 TOPIC.*\norders[^\n]*\n$/);
+      const tables = lists.map((list) => list.replace(/warning: sizes are unknown.*\n/, ""));
+      for (const table of tables) assert.match(table, /^0 TOPIC.*\norders[^\n]*\n$/);
       assert.equal(provider.grants.filter((type) => type === "refresh_token").length, 1);
       assert.match(await run("user disconnect bob --profile prod"), /^1 .*CLUSTER_AUTHORIZATION_FAILED/);
 
