@@ -1,5 +1,7 @@
 //! Which records a change of settings deletes.
 
+use config::RETENTION_GRACE_MS;
+
 use super::requests::{ConfigChange, ConfigEntry, ConfigOperation};
 use crate::mirrors::{bytes_text, seconds_text};
 
@@ -10,12 +12,14 @@ const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 const TIERED: &str = "remote.storage.enable";
 const COMPACTION_LAG: &str = "min.compaction.lag.ms";
 const TOMBSTONE_RETENTION: &str = "delete.retention.ms";
+const TIMESTAMP_TYPE: &str = "message.timestamp.type";
 /// The keys whose value a broker may hide when it is the cluster's.
 const INHERITED_KEYS: [&str; 4] = [RETENTION_MS, RETENTION_BYTES, CLEANUP_POLICY, UNCLEAN_ELECTION];
 
 /// Whether a topic's or a broker's setting decides which records are kept.
 pub fn affects_records(key: &str) -> bool {
-    INHERITED_KEYS.contains(&topic_key(key)) || [TIERED, COMPACTION_LAG, TOMBSTONE_RETENTION].contains(&key)
+    INHERITED_KEYS.contains(&topic_key(key))
+        || [TIERED, COMPACTION_LAG, TOMBSTONE_RETENTION, TIMESTAMP_TYPE].contains(&key)
 }
 
 fn topic_key(key: &str) -> &str {
@@ -90,6 +94,12 @@ pub fn loss(entries: &[ConfigEntry], changes: &[ConfigChange], own_source: &str)
     if has(now(TIERED), "true") == Some(true) && has(then(TIERED), "true") != Some(true) {
         losses.push("The records that are only in tiered storage are deleted.".to_owned());
     }
+    let is_spared = limit(now(RETENTION_MS)).is_some_and(|ms| ms >= RETENTION_GRACE_MS.unsigned_abs())
+        && entry(TIMESTAMP_TYPE).is_some_and(ConfigEntry::is_default);
+    let sets_create_time = |it: &ConfigChange| it.key == TIMESTAMP_TYPE && it.value.as_deref() == Some("CreateTime");
+    if deletes && is_spared && changes.iter().any(sets_create_time) {
+        losses.push("From now on, Klamm's retention also deletes recent writes that have old timestamps.".to_owned());
+    }
     if begins(UNCLEAN_ELECTION, "true") {
         losses.push("A replica that is out of sync may become the leader. Records are lost then.".to_owned());
     }
@@ -163,6 +173,20 @@ mod tests {
             let is_right = warning.contains(expected) && warning.is_empty() == expected.is_empty();
             assert!(is_right, "{policy}, {key}={after:?}: {warning}");
         }
+    }
+
+    #[test]
+    fn an_explicit_create_time_ends_the_grace_of_recent_writes() {
+        let unset = ConfigEntry {
+            source: "DEFAULT_CONFIG",
+            ..entry(TIMESTAMP_TYPE, "CreateTime")
+        };
+        let loses = |retention, value| {
+            let entries = [unset.clone(), entry(RETENTION_MS, retention)];
+            loss(&entries, &[ConfigChange::set(TIMESTAMP_TYPE, value)], OWN).is_some()
+        };
+        assert!(loses("604800000", "CreateTime"));
+        assert!(!loses("604800000", "LogAppendTime") && !loses("-1", "CreateTime") && !loses("5", "CreateTime"));
     }
 
     #[test]
