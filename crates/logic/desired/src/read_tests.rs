@@ -82,6 +82,8 @@ fn an_error_names_the_file_the_line_and_the_cause() {
         ("topics:\n  _schemas:", "internal topic"),
         ("topics:\n  t: !include t.yaml", ":2: tags aren't supported"),
         ("topics: {}\n\0\nacls: []", ":2:"),
+        ("user-groups: {g: [ann\u{a0}]}", "no-break"),
+        ("topics:\n  t:\n    partitions:\u{a0}1\n    config: {}", "no-break"),
         ("claims: [pay]", "as in pay*"),
         ("claims:\n  - *\n", "in quotes"),
         ("acls:\n  - allow: “ann”", ":2: typographic quotes"),

@@ -13,6 +13,8 @@ const EXPANDED_BYTES_MAX: usize = 256 << 20;
 const NODE_BYTES: usize = 64;
 /// A valid file has five levels.
 const DEPTH_MAX: usize = 32;
+/// Text that is copied from a web page has these. They look like a space, or like nothing.
+const INVISIBLE: [char; 3] = ['\u{a0}', '\u{200b}', '\u{202f}'];
 const MERGE_KEY: &str = "<<";
 
 /// A mistake in one line.
@@ -138,6 +140,9 @@ impl Tree<'_> {
                     if style.is_plain() && value.starts_with(['“', '”', '„', '‘', '’']) {
                         return fault("typographic quotes would become part of the value: use \" or '");
                     }
+                    if style.is_plain() && value.contains(INVISIBLE) {
+                        return fault("there is a no-break or zero-width space: retype the line, or use quotes");
+                    }
                     self.bytes += value.len();
                     let (text, is_plain) = (Rc::from(&*value), style.is_plain());
                     (Value::Scalar { text, is_plain }, anchor_id)
@@ -219,7 +224,11 @@ impl Tree<'_> {
     fn syntax_fault(&self, line: usize, reason: &str) -> Fault {
         let text = self.text.lines().nth(line.saturating_sub(1)).unwrap_or_default();
         let mut indentation = text.chars().take_while(|letter| letter.is_whitespace());
-        let advice = if indentation.any(|letter| letter != ' ') {
+        // The parser may notice the cause only in the next line.
+        let mut nearby = self.text.lines().skip(line.saturating_sub(2)).take(2);
+        let advice = if nearby.any(|it| it.contains(INVISIBLE)) {
+            "; this line or the one before it has a no-break or zero-width space"
+        } else if indentation.any(|letter| letter != ' ') {
             "; indent with plain spaces, not with tabs"
         } else if text.contains('*') && (reason.contains("alias") || reason.contains("anchor")) {
             "; put a value that starts with * in quotes"

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use admin::as_code::export;
-use anyhow::{Context as _, Result, ensure};
+use admin::error_advice::Refusal;
+use anyhow::{Result, ensure};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use desired::Section;
@@ -39,7 +40,13 @@ impl ExportArgs {
             prefixes.push("");
         }
         let state = export(&self.connection, &sections, &prefixes).await;
-        let state = state.context("nothing was exported (--only and --prefix choose a part)")?;
+        let state = state.map_err(|error| {
+            if error.is::<Refusal>() {
+                error.context("nothing was exported (--only and --prefix choose a part)")
+            } else {
+                error
+            }
+        })?;
         let mut missing = sections.difference(&state.sections).map(|it| it.name());
         ensure!(
             self.only.is_empty() || state.sections == sections,
