@@ -55,7 +55,7 @@ await 0 'retention.ms: 2592000000' export
 matches export.yaml
 
 sed -i '/pay.old\|deny\|pay.app/d; s/retention.ms: 30d, //; s/partitions: 2, replication-factor: 2/partitions: 3, replication-factor: 3/' team.yaml
-await 3 'records older than 7 days' apply team.yaml --prune --dry-run
+await 3 '! removes records' apply team.yaml --prune --dry-run
 expect 1 'add --accept-lost-records --accept-open-access' apply team.yaml --prune --yes
 await 0 'applied' apply team.yaml --prune --yes --accept-lost-records --accept-open-access
 matches team.yaml

@@ -108,13 +108,9 @@ fn a_cluster_follows_its_file_and_a_risk_needs_its_own_consent() {
     apply(file, "-y", 0, "~ partitions: 6 -> 25");
 
     says(&cluster, "produce payments.orders old", 0, "");
+    apply(&file.replace("30d", "1h"), "--dry-run", 3, "records older than 60 min");
     apply(&file.replace("30d", "31d"), "-y", 0, "applied 1 change");
-    apply(
-        &file.replace("retention.ms: 30d", ""),
-        "-y",
-        1,
-        "! removes records: From now on, records older than 7 days",
-    );
+    apply(&file.replace("retention.ms: 30d", ""), "-y", 1, "! removes records");
     apply(
         &file.replace("cleanup.policy: compact", ""),
         "-y",
