@@ -76,6 +76,10 @@ async fn audited() -> LoneBroker {
     lone
 }
 
+fn removal() -> RemoveRaftVoterRequest {
+    RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(7)
+}
+
 fn taken(lone: &LoneBroker) -> Vec<AuditRecord> {
     let report = lone.context().security.audit.take_report(true);
     report.map(|report| report.records).unwrap_or_default()
@@ -84,7 +88,7 @@ fn taken(lone: &LoneBroker) -> Vec<AuditRecord> {
 #[tokio::test(start_paused = true)]
 async fn changes_that_need_other_nodes_or_disks_have_their_records() {
     let mut lone = audited().await;
-    lone.ask(0, &RemoveRaftVoterRequest::default()).await;
+    lone.ask(0, &removal()).await;
     let denial = taken(&lone).remove(0);
     assert_eq!((denial.kind(), &*denial.principal), (AuditKind::Denial, "User:ann"));
 
@@ -94,28 +98,30 @@ async fn changes_that_need_other_nodes_or_disks_have_their_records() {
         let is_it = |it: &AuditRecord| it.text.starts_with(text) && it.principal == "User:root";
         assert!(records.iter().any(is_it), "{text}: {records:?}");
     };
-    lone.ask(0, &RemoveRaftVoterRequest::default().with_voter_id(7)).await;
+    lone.ask(0, &removal()).await;
     expect("removed node 7 from the metadata quorum (outcome unknown)");
-    lone.ask(0, &AddRaftVoterRequest::default().with_voter_id(7)).await;
+    lone.ask(
+        0,
+        &AddRaftVoterRequest::default().with_cluster_id(None).with_voter_id(7),
+    )
+    .await;
     expect("added node 7 to the metadata quorum (outcome unknown)");
 
     let topic = write_txn_markers_request::WritableTxnMarkerTopic::default()
         .with_name(TopicName(text("a")))
         .with_partition_indexes(vec![0]);
-    let marker = write_txn_markers_request::WritableTxnMarker::default().with_topics(vec![topic]);
+    let marker = write_txn_markers_request::WritableTxnMarker::default()
+        .with_transaction_result(true)
+        .with_topics(vec![topic]);
     lone.ask(1, &WriteTxnMarkersRequest::default().with_markers(vec![marker]))
         .await;
-    expect("aborted the transaction of producer 0 in a-0");
+    expect("committed the transaction of producer 0 in a-0");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_change_whose_client_leaves_before_the_answer_is_recorded() {
     let mut lone = audited().await;
     lone.log_in("root");
-    assert!(
-        lone.send(0, &RemoveRaftVoterRequest::default())
-            .now_or_never()
-            .is_none()
-    );
+    assert!(lone.send(0, &removal()).now_or_never().is_none());
     assert!(taken(&lone)[0].is_uncertain);
 }

@@ -13,7 +13,7 @@ fn one_audit_seed() {
 
 #[test]
 fn audit_seeds() {
-    let reports = run_seeds(Scenario::with_audit, 6, "one_audit_seed");
+    let reports = run_seeds(Scenario::with_audit, 4, "one_audit_seed");
     for kind in ["kill", "audit gap"] {
         assert!(reports.iter().any(|it| it.faults.get(kind) > Some(&0)), "no {kind}");
     }

@@ -305,7 +305,10 @@ fn run(cluster: &Cluster, command: &str) -> Vec<String> {
 
 pub(super) fn compare(cluster: &Cluster, answers: &Answers) {
     for (command, expected) in answers {
-        assert_eq!(&run(cluster, command), expected, "{command}");
+        // The audit trail begins when the upgrade is finished.
+        let mut lines = run(cluster, command);
+        lines.retain(|line| line != "__klamm_audit");
+        assert_eq!(&lines, expected, "{command}");
     }
 }
 
