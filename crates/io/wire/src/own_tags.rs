@@ -111,6 +111,9 @@ pub const AUDIT_TAG: i32 = 10_750;
 /// has the tag, and its value is the reason in UTF-8.
 pub const CAVEAT_TAG: i32 = 10_710;
 
+/// In a DescribeConfigs request, this tag asks for only the values that are set on each topic itself. It has no value.
+pub const OWN_VALUES_TAG: i32 = 10_711;
+
 /// In a topic of an OffsetCommit or AlterShareGroupOffsets request: the id that the topic must have.
 pub const EXPECTED_TOPIC_TAG: i32 = 10_420;
 

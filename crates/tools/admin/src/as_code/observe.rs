@@ -7,10 +7,12 @@ use anyhow::{Context as _, Result};
 use desired::{Section, State, Topic, Values, is_internal, is_managed_setting};
 use futures::{StreamExt as _, stream};
 use types::ErrorCode;
+use wire::OWN_VALUES_TAG;
 use wire::messages::DescribeClusterRequest;
 
 use crate::acls::{described, known_groups};
 use crate::brokers::Brokers;
+use crate::cluster::View;
 use crate::configs::ResourceType;
 use crate::connection::{Cluster, Connection};
 use crate::error_advice::accepted;
@@ -21,7 +23,7 @@ use crate::policies::{self, Unsupported};
 use crate::quotas::describe_quotas;
 use crate::topics::{DYNAMIC_TOPIC_CONFIG, TopicDescription, topics_in};
 
-/// The topics of one DescribeConfigs request. Each adds about 1.5 kB to the response.
+/// The topics of one DescribeConfigs request. Each adds about 1.5 kB to the response of Apache Kafka, which sends all keys.
 const TOPICS_AT_ONCE: usize = 500;
 /// The broker builds the next responses while this process reads one.
 const REQUESTS_AT_ONCE: usize = 4;
@@ -45,7 +47,9 @@ pub(super) struct Observed {
 pub async fn export(connection: &Connection, sections: &BTreeSet<Section>, prefixes: &[&str]) -> Result<State> {
     let is_wanted = |name: &str| prefixes.iter().any(|prefix| name.starts_with(prefix));
     let mut observed = Observed::of(connection, sections, &is_wanted).await?;
-    if sections.contains(&Section::Topics) && !observed.may(Operation::Alter) {
+    if sections.contains(&Section::Topics)
+        && (!observed.may(Operation::Alter) || View::ask(&mut observed.cluster).await.hides_topics)
+    {
         note("note: the export has only the topics that this user may describe");
     }
     observed.state.retain(is_wanted);
@@ -157,7 +161,10 @@ impl Observed {
 
     async fn read_settings(&mut self, is_needed: &dyn Fn(&str) -> bool) -> Result<()> {
         let names = Vec::from_iter(self.state.topics.keys().map(String::as_str).filter(|it| is_needed(it)));
-        let request = |names: &[&str]| client::configs_request(ResourceType::Topic.code(), names, None);
+        let request = |names: &[&str]| {
+            let request = client::configs_request(ResourceType::Topic.code(), names, None);
+            request.with_unknown_tagged_field(OWN_VALUES_TAG, Vec::new().into())
+        };
         let requests = Vec::from_iter(names.chunks(TOPICS_AT_ONCE).map(request));
         let calls = requests.iter().map(|request| {
             let mut brokers = self.brokers.clone();

@@ -11,12 +11,12 @@ use config::{ConfigEntry, ConfigSource, ConfigType, caveat};
 use metadata::proto::ConfigResourceType;
 use metadata::{ConfigMap, ConfigResource, MetadataImage};
 use types::{BrokerId, ErrorCode, TopicName};
-use wire::CAVEAT_TAG;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
+use wire::{CAVEAT_TAG, OWN_VALUES_TAG};
 
 use super::loggers::{self, BROKER_LOGGER};
 use crate::apis::access::RequestAccess;
@@ -39,6 +39,8 @@ struct Detail {
     synonyms: bool,
     documentation: bool,
     caveats: bool,
+    /// Whether a topic's inherited values are left out.
+    own_values_only: bool,
 }
 
 pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
@@ -49,6 +51,7 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
         synonyms: body.include_synonyms,
         documentation: body.include_documentation,
         caveats: body.unknown_tagged_fields.contains_key(&CAVEAT_TAG),
+        own_values_only: body.unknown_tagged_fields.contains_key(&OWN_VALUES_TAG),
     };
     // Only a large request pays for counting the topics.
     let (mut key_count, limit) = (0, LazyCell::new(|| keys_max(&node)));
@@ -129,6 +132,7 @@ fn describe(
             check_topic(&image, topic)?;
             let partitions = image.topic(topic.as_str()).into_iter().flat_map(|it| &it.partitions);
             let replicas = partitions.map(|it| it.replication_factor()).max().unwrap_or(1);
+            let is_wanted = |key: &str| is_wanted(key) && (!detail.own_values_only || own(key).is_some());
             describe_topic(image.topic_config(topic), replicas, is_wanted, &broker)
         }
         ConfigResource::DefaultBroker => describe_cluster_default(&broker),
