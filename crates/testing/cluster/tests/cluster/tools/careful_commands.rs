@@ -168,6 +168,6 @@ fn internal_topics_are_marked(cluster: &Cluster) {
     for line in ["topic delete __consumer_offsets", "kafka-topics --delete --topic __.*"] {
         assert!(run(cluster, line, 1).concat().contains("--purge"), "{line}");
     }
-    assert_eq!(run(cluster, "topic list", 0)[0].matches("__").count(), 2);
+    assert_eq!(run(cluster, "topic list", 0)[0].lines().filter(is_marked).count(), 2);
     assert!(run(cluster, "topic delete __consumer_offsets --purge", 0)[1].contains("lose their committed offsets"));
 }
