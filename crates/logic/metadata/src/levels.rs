@@ -40,7 +40,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
     (
         "0.6",
-        "elections that know how current each log is, elections by a majority after a power cut, partitions that wait for a missing disk, idle producers on disk, groups of users, policies, the audit trail, and min.insync.replicas=2 for three replicas unless it is set",
+        "elections that know how current each log is, elections by a majority after a power cut, partitions that wait for a missing disk, idle producers on disk, backups that follow compaction, groups of users, policies, the audit trail, and min.insync.replicas=2 for three replicas unless it is set",
     ),
 ];
 
