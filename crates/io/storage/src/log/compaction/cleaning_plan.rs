@@ -237,6 +237,9 @@ impl Log {
         let oldest = written.into_iter().chain(expiry).min();
         let lag = self.config.compaction_deadline_ms();
         let deadline = oldest.zip(lag).map(|(oldest, lag)| oldest.plus_ms(lag));
+        if first.is_none() && deadline.is_none() {
+            return CleaningBacklog::default();
+        }
         let keys = first.map_or(1, |first| self.segments.active().base_offset.0 - first.base_offset.0);
         CleaningBacklog {
             dirty_bytes,
