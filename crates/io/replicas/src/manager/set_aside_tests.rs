@@ -73,14 +73,16 @@ async fn a_set_aside_log_expires_only_by_the_retention_of_its_own_topic() {
         ("a", 2 * WEEK_MS, false),
         ("x", 2 * WEEK_MS, true),
     ] {
-        let lone = start(&["a"], &with_log(topic_id_of(owner))).await;
+        let disk = with_log(topic_id_of(owner));
+        let lone = start(&["a"], &disk).await;
         if owner == "a" {
             let replica = lone.replicas.partition(first_of(topic_id_of("a"))).unwrap();
             assert!(lone.replicas.set_replica_aside(&replica, "why").await);
         }
         let (at, log) = lone.replicas.logs().set_aside_logs().remove(0);
-        let opened = lone.replicas.logs().open_set_aside(at, &log, TimestampMs(1));
-        let now = opened.unwrap().last_append_at(Offset::ZERO).plus_ms(after_ms);
+        let segment = disk.open(&log.path.join("00000000000000000000.log"), OpenMode::READ_WRITE);
+        segment.unwrap().set_changed(TimestampMs(1)).unwrap();
+        let now = TimestampMs(after_ms);
         lone.shared.confirmation.confirm(tokio::time::Instant::now());
         lone.replicas.discard_expired_logs(at, now, &mut [].into()).await;
         assert_eq!(sizes_aside(&lone).len(), usize::from(is_kept), "{owner} {after_ms}");
