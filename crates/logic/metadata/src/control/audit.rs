@@ -113,8 +113,12 @@ pub(super) fn describe(record: &Record, before: &MetadataImage) -> Option<(&'sta
                 request.id
             ),
         ),
-        Record::ErasureChange(change) if change.forgets => (
-            "forgot finished erasures",
+        Record::ErasureChange(change) => (
+            if change.forgets {
+                "forgot finished erasures"
+            } else {
+                "confirmed finished erasures"
+            },
             format!("topic {}, up to request {}", change.topic, change.through_id),
         ),
         Record::SetTopicAside(gone) => ("set a topic aside", topic_name(before, &gone.topic_id)?.to_owned()),

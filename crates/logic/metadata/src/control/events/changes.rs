@@ -1,6 +1,6 @@
 //! The events of what clients change: topics, configurations, quotas and access. AUDIT-1 holds for them, too.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use access::{Acl, PatternType};
 
@@ -21,17 +21,19 @@ pub(super) fn topic_events(
     after: &MetadataImage,
 ) -> Vec<ClusterEvent> {
     let reassigns = matches!(request, Request::AlterPartitionReassignments(_));
-    let names = records.iter().filter_map(|record| match record.record.as_ref()? {
-        Record::Partition(new) => topic_name(after, &new.topic_id),
-        Record::PartitionChange(change) if reassigns => topic_name(after, &change.topic_id),
+    let places = records.iter().filter_map(|record| match record.record.as_ref()? {
+        Record::Partition(new) => Some((topic_name(after, &new.topic_id)?, new.index)),
+        Record::PartitionChange(change) if reassigns => Some((topic_name(after, &change.topic_id)?, change.index)),
+        // A reassignment to the present replicas only pins the partition.
+        Record::PinPartition(pin) if reassigns => Some((topic_name(after, &pin.topic_id)?, pin.index)),
         _ => None,
     });
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for name in names {
-        *counts.entry(name).or_default() += 1;
+    let mut indexes: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
+    for (name, index) in places {
+        indexes.entry(name).or_default().insert(index);
     }
-    let events = counts.into_iter().map(|(name, count)| {
-        let partitions = partition_count(count);
+    let events = indexes.into_iter().map(|(name, indexes)| {
+        let partitions = partition_count(indexes.len());
         let text = match request {
             Request::RescueTopic(_) => format!("rescued topic {name} with {partitions}"),
             Request::UndeleteTopic(_) => format!("undeleted topic {name} with {partitions}"),
