@@ -59,5 +59,5 @@ await 3 '! removes records' apply team.yaml --prune --dry-run
 expect 1 'add --accept-lost-records --accept-open-access' apply team.yaml --prune --yes
 await 0 'applied' apply team.yaml --prune --yes --accept-lost-records --accept-open-access
 matches team.yaml
-await 3 '+ topic pay.old' apply export.yaml --dry-run
+await 1 "pay.orders has 3 partitions, and they can't be reduced" apply export.yaml --dry-run
 echo 'export and apply work with Apache Kafka'
