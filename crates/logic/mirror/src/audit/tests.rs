@@ -132,7 +132,7 @@ fn a_key_that_would_stay_is_found() {
         ("a b", "a _ _ +b ABORT", 1),
         ("a b", "a _ _ +b", 1),
         ("+a +b", "+a _ COMMIT _ c", 1),
-        ("a +a", "_ _ _ _ c", 0),
+        ("a +a", "_ +a _ _ c", 0),
         ("a b", "_ b _", 0),
     ] {
         assert_eq!(
@@ -195,7 +195,7 @@ fn a_log_that_catches_up_leaves_an_open_transaction_to_the_next_answer() {
 fn compaction_at_any_moment_of_the_audit_hides_no_tombstone() {
     for before in ["a b _ c a d -a e", "_ b _ c a d -a e"] {
         for fetches in 0..20 {
-            let taken = appended("a b", (before, fetches), "_ b _ c _ d _ e").unwrap_or_default();
+            let taken = appended_with("a b", (before, fetches), "_ b _ c _ d _ e", Some(Offset(7))).unwrap_or_default();
             assert!(
                 taken.iter().all(|batch| batch.header.base_offset < Offset(6)),
                 "{before} {fetches}"

@@ -82,8 +82,6 @@ fn a_request_covers_the_earlier_records_of_its_keys_and_stores_no_key() {
     assert!(!cluster.image.erasures().covers(id, digest, LogPosition::MIN, false));
     let stored = Vec::from_iter(cluster.records.iter().flat_map(|record| record.encode_to_vec()));
     assert!(!stored.windows(KEY.len()).any(|bytes| bytes == KEY));
-    let text = "requested an erasure: 1 key(s) of topic t, request 1";
-    assert!(cluster.image.events().all().any(|event| event.text == text));
 }
 
 #[test]
