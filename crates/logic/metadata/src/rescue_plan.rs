@@ -6,9 +6,12 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use types::TopicId;
+
 use crate::aside_log::{AsideCause, AsideLog};
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::proto::{LogSummary, RescuedPartition};
+use crate::record::uuid_bytes;
 use crate::undelete_plan::{Span, Unfinished};
 
 /// The topic with the groups' offsets. Its coordinator deletes the offsets of topics that don't exist.
@@ -170,10 +173,12 @@ pub fn plan<'a>(candidates: &'a [Candidate], chosen_id: Option<&str>) -> Plan<'a
         }
         plan.missing.extend(taken.is_empty().then_some(index));
         others.retain(|broker| !holders.contains(broker));
+        let origin = taken.first().and_then(|leader| TopicId::parse(leader.log.id_text()));
         plan.partitions.push(RescuedPartition {
             holders,
             others: others.into_iter().collect(),
             last_epoch: copies.iter().filter_map(|copy| copy.last_epoch()).max().unwrap_or(0),
+            origin: origin.map(|id| uuid_bytes(id.0)).unwrap_or_default(),
         });
         let leader = taken.first().map(|leader| &leader.summary);
         plan.spans.push(leader.map_or(Span::EMPTY, |log| Span {
@@ -259,6 +264,7 @@ mod tests {
             holders: vec![2, 1],
             others: vec![3],
             last_epoch: 3,
+            ..plan.partitions[0].clone()
         };
         assert_eq!((plan.partitions, plan.spans[0].end_offset), (vec![expected], 60));
     }

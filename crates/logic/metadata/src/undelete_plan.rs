@@ -239,6 +239,7 @@ impl UndeletePlan {
                 .collect(),
             holders,
             last_epoch,
+            ..RescuedPartition::default()
         });
     }
 }

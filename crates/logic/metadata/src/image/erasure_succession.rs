@@ -3,7 +3,7 @@
 //! ERASE-4: the returning logs may be shorter than those that the request has seen, and their leader epochs may begin
 //! lower. So each scope is cut at the first new leader epoch of its partition, which keeps ERASE-1.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use types::{LeaderEpoch, LogPosition, Offset, TopicId, TopicIdPartition};
 
@@ -14,18 +14,20 @@ use crate::proto::{ClusterLevel, Erasure, ErasureScope, MetadataRecord};
 use crate::record::uuid_bytes;
 
 impl MetadataImage {
-    /// The scopes of a `topic` that continues the `former` ones. `created` has its partitions.
+    /// The scopes of a `topic` that continues the `former` ones. `created` has its partitions. One with a known origin
+    /// gets only the scopes of that topic, because another topic's ends would also cover its later records.
     pub(crate) fn inherited_erasures(
         &self,
         topic: TopicId,
         former: &[TopicId],
         created: &[MetadataRecord],
+        origin_of: impl Fn(usize) -> Option<TopicId>,
     ) -> Vec<MetadataRecord> {
         let epochs = created.iter().filter_map(|record| match &record.record {
             Some(Record::Partition(partition)) => Some(LeaderEpoch(partition.leader_epoch)),
             _ => None,
         });
-        self.cut_scopes(topic, former, &Vec::from_iter(epochs))
+        self.cut_scopes(topic, former, &Vec::from_iter(epochs), origin_of)
     }
 
     /// The requests of this lost cluster for the restored one, whose leader epochs are higher by `epoch_gap`.
@@ -42,29 +44,38 @@ impl MetadataImage {
         for topic in self.erasures.topics().filter_map(|id| self.topic_by_id(id)) {
             let epochs = topic.partitions.iter();
             let epochs = Vec::from_iter(epochs.map(|it| LeaderEpoch(it.leader_epoch.0.saturating_add(epoch_gap))));
-            records.extend(self.cut_scopes(topic.id, &[topic.id], &epochs));
+            records.extend(self.cut_scopes(topic.id, &[topic.id], &epochs, |_| None));
         }
         records
     }
 
-    fn cut_scopes(&self, topic: TopicId, former: &[TopicId], first_epochs: &[LeaderEpoch]) -> Vec<MetadataRecord> {
-        let mut united: BTreeMap<u64, ErasureScope> = BTreeMap::new();
-        for scope in former.iter().flat_map(|id| self.erasures.scopes_of(*id)) {
-            united.entry(scope.erasure_id).or_default().widen(scope);
-        }
-        let cut = |scope: ErasureScope| {
-            let ends = first_epochs.iter().enumerate().map_while(|(index, &epoch)| {
+    fn cut_scopes(
+        &self,
+        topic: TopicId,
+        former: &[TopicId],
+        first_epochs: &[LeaderEpoch],
+        origin_of: impl Fn(usize) -> Option<TopicId>,
+    ) -> Vec<MetadataRecord> {
+        let scopes = former.iter().flat_map(|id| self.erasures.scopes_of(*id));
+        let requests = BTreeSet::from_iter(scopes.map(|scope| scope.erasure_id));
+        let origins = Vec::from_iter((0..first_epochs.len()).map(origin_of));
+        let cut = |erasure_id: u64| {
+            let mut ends = Vec::from_iter(first_epochs.iter().enumerate().map(|(index, &epoch)| {
+                let sources = former.iter().filter(|id| origins[index].is_none_or(|it| it == **id));
+                let end = sources.filter_map(|id| self.erasures.scope(*id, erasure_id)?.end(index));
                 let offset = Offset::ZERO;
-                Some(scope.end(index)?.min(LogPosition { epoch, offset }).into())
-            });
+                Some(end.max()?.min(LogPosition { epoch, offset }))
+            }));
+            while ends.pop_if(|end| end.is_none()).is_some() {}
+            let ends = ends.into_iter().map(|end| end.unwrap_or(LogPosition::MIN).into());
             MetadataRecord::from(ErasureScope {
-                erasure_id: scope.erasure_id,
+                erasure_id,
                 topic_id: uuid_bytes(topic.0),
                 ends: ends.collect(),
                 is_whole: false,
             })
         };
-        united.into_values().map(cut).collect()
+        requests.into_iter().map(cut).collect()
     }
 
     /// The records that give this image of a restore point the later requests of the `newer` images. `end_of` is the end of

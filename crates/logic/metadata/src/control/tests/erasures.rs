@@ -192,6 +192,34 @@ fn a_rescue_from_an_older_log_keeps_its_new_records() {
 }
 
 #[test]
+fn a_rescue_from_two_topics_keeps_the_records_of_the_later_one() {
+    let (mut cluster, earlier, epoch) = with_topic();
+    cluster.delete("t").unwrap();
+    cluster.erase_key("t", 0);
+    let later = cluster.topic("t", &[1]);
+    cluster.request(Request::SetTopicAside(SetTopicAsideRequest { name: "t".to_owned() }));
+    let ids = [later, earlier].map(|id| uuid_bytes(id.topic_id.0));
+    let damaged = Bytes::from_static(&[9; 16]);
+    let partitions = ids.iter().cloned().chain([damaged]).map(|origin| RescuedPartition {
+        holders: vec![2],
+        last_epoch: epoch,
+        origin,
+        ..RescuedPartition::default()
+    });
+    let answer = cluster.request(Request::RescueTopic(RescueTopicRequest {
+        name: "t".to_owned(),
+        topic_id: vec![7; 16].into(),
+        partitions: partitions.collect(),
+        predecessors: ids.to_vec(),
+        ..RescueTopicRequest::default()
+    }));
+    assert_eq!(answer.error_message, "");
+    let rescued = cluster.image.topic("t").unwrap().partitions_with_ids();
+    let covered = Vec::from_iter(rescued.map(|(id, _)| cluster.covers(id, 0, 3)));
+    assert_eq!(covered, [false, true, true]);
+}
+
+#[test]
 fn a_point_from_before_the_requests_gets_them() {
     let (mut cluster, id, epoch) = with_topic();
     let gone = cluster.topic("u", &[1]);

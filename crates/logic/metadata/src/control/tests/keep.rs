@@ -105,6 +105,7 @@ fn the_longest_rescued_log_leads_in_a_higher_epoch() {
                 holders: vec![1, 2],
                 others: vec![3],
                 last_epoch: 9,
+                ..Default::default()
             }],
             replace,
             highest_producer_id: Some(5_000),

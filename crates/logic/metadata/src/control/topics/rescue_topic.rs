@@ -201,7 +201,18 @@ fn add_origin(
 ) -> Result<(), ApiError> {
     let invalid = |error| ApiError::new(ErrorCode::InvalidRequest, error);
     let mut former = topic_ids(&request.predecessors).map_err(invalid)?;
-    let erasures = image.inherited_erasures(id, &former, records);
+    // An id that the cluster doesn't know may be damaged, so its log may be that of any predecessor.
+    let replaced = image.replaced_topic(&request.name);
+    let origin_of = |index: usize| {
+        let bytes = &request.partitions.get(index)?.origin;
+        let origin = TopicId(uuid_from(bytes).ok()?);
+        let is_known = image.topic_by_id(origin).is_some()
+            || image.was_deleted(origin)
+            || replaced.is_some_and(|it| it.topic_id == *bytes)
+            || image.erasures().topics().any(|it| it == origin);
+        is_known.then_some(origin)
+    };
+    let erasures = image.inherited_erasures(id, &former, records, origin_of);
     records.extend(erasures);
     // A topic that goes on beside the rescued one has no successor.
     former.retain(|id| {
