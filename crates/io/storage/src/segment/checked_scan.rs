@@ -17,7 +17,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use records::{BATCH_HEADER_BYTES, BatchHeader};
+use records::{BATCH_HEADER_BYTES, Batch, BatchHeader};
 use types::{LeaderEpoch, Offset};
 
 use crate::log_error::LogError;
@@ -138,6 +138,17 @@ impl CheckedScan {
     /// The bytes of a batch that this scan has returned.
     pub(crate) fn batch_bytes(&mut self, located: &Located) -> Result<Bytes, LogError> {
         self.scan.batch_bytes(located)
+    }
+
+    /// The next batch with its bytes. It is checked, so that a rewrite doesn't copy a damaged batch.
+    pub(crate) fn next_whole_batch(&mut self) -> Result<Option<Batch>, LogError> {
+        let Some(located) = self.next_batch()? else {
+            return Ok(None);
+        };
+        Ok(Some(Batch {
+            header: located.header,
+            bytes: self.batch_bytes(&located)?,
+        }))
     }
 
     /// The file's bytes in `range`, as far as they exist.

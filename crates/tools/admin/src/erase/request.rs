@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use types::ErrorCode;
 use wire::OwnCall as _;
 
-use super::{ask_any, call_about, describe, reply_in};
+use super::calls::{ask_any, call_about, describe, reply_in};
 use crate::brokers::Brokers;
 use crate::error_advice::{Refusal, is_refused_with};
 use crate::notices::Gauge;

@@ -12,7 +12,7 @@ use serde::Serialize;
 use types::ErrorCode;
 use wire::OwnCall as _;
 
-use super::{ask_any, call_about, describe, reply_in};
+use super::calls::{ask_any, call_about, describe, reply_in};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
 use crate::groups::share_offsets;

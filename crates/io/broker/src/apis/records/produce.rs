@@ -393,11 +393,8 @@ impl BatchAppender<'_> {
         };
         let refusal = produce_policy::refusal(&self.broker.shared.image.load(), target.name.topic.as_str(), &checked);
         if let Some(refusal) = refusal {
-            let acks = self.acks.unwrap_or(Acks::All);
-            return counted(
-                &target.partition,
-                produce_policy::refuse(&target, checked, acks, refusal),
-            );
+            let answer = produce_policy::refuse(&target, checked, self.acks.unwrap_or(Acks::All), refusal);
+            return counted(&target.partition, answer);
         }
         let batch = self.without_its_frame(checked.batch);
         let taken = match self.guard(&target.partition, &batch) {

@@ -202,7 +202,7 @@ impl Cleaning {
                 Stage::Note(Some(scan)) => scan,
                 Stage::Note(None) | Stage::Write(_) => self.open(&segment)?,
             };
-            while let Some(batch) = next_batch(&mut scan)? {
+            while let Some(batch) = scan.next_whole_batch()? {
                 read += batch.bytes.len() as u64;
                 if batch.header.last_offset() >= self.first_dirty && !self.note_batch(&batch)? {
                     // The key map is full, so the pass ends before this batch.
@@ -326,7 +326,7 @@ impl Cleaning {
     fn write_group(&mut self, writing: &mut Writing, bytes: u64) -> Result<Option<u64>, LogError> {
         let mut read = 0;
         loop {
-            while let Some(batch) = next_batch(&mut writing.scan)? {
+            while let Some(batch) = writing.scan.next_whole_batch()? {
                 read += batch.bytes.len() as u64;
                 read += self.write_batch(writing, &batch)?;
                 if read >= bytes {
@@ -494,15 +494,4 @@ impl Cleaning {
             removal_horizon: writing.removal_horizon,
         }))
     }
-}
-
-/// Reads the next batch and checks it, so that compaction doesn't copy a damaged batch.
-pub(super) fn next_batch(scan: &mut CheckedScan) -> Result<Option<Batch>, LogError> {
-    let Some(located) = scan.next_batch()? else {
-        return Ok(None);
-    };
-    Ok(Some(Batch {
-        header: located.header,
-        bytes: scan.batch_bytes(&located)?,
-    }))
 }

@@ -9,7 +9,7 @@
 use partition::erasure::Eraser;
 use types::{LeaderEpoch, LogPosition, Offset, TimestampMs, TopicId};
 
-use super::cleaning::{CleaningStep, next_batch};
+use super::cleaning::CleaningStep;
 use crate::atomic_file::{read_text_leniently, write_file_atomically};
 use crate::file_names::{DELETED, ERASED};
 use crate::log::{Log, LogWriter, SegmentCheck};
@@ -82,7 +82,7 @@ impl SegmentCheck {
     pub fn search(&mut self, eraser: &Eraser, bytes: u64) -> Result<(u64, Searched), LogError> {
         let mut read = 0;
         while read < bytes {
-            let Some(batch) = next_batch(self.scan()?)? else {
+            let Some(batch) = self.scan()?.next_whole_batch()? else {
                 return Ok((read, Searched::Clean(self.end_offset())));
             };
             read += batch.bytes.len() as u64;
