@@ -66,6 +66,7 @@ impl Tiering {
             is_tiered,
             retention: Retention::Endless,
             has_transactions: true,
+            upload_interval_ms: None,
         };
     }
 

@@ -21,6 +21,7 @@ pub(super) fn begin(world: &mut World, has_transactions: bool) -> Outcome<&mut W
         is_tiered: true,
         retention: Retention::Endless,
         has_transactions,
+        upload_interval_ms: None,
     };
     world.begin_tiering().map(|()| world)
 }
@@ -115,8 +116,16 @@ fn no_coordinator_decides_while_a_point_takes_its_offsets() {
         ..Scenario::with_bucket(seed)
     };
     assert_found(Bug::PointWithoutPause, &["POINT-1"], 1, four_nodes, |world| {
+        // An upload during a slow round makes its point incomplete, and only complete points are checked.
+        world.tiering.plan = Plan {
+            copies: true,
+            is_tiered: false,
+            retention: Retention::Endless,
+            has_transactions: true,
+            upload_interval_ms: Some(4_000),
+        };
+        world.begin_tiering()?;
         // A slow node without these replicas delays the steps of a round, but no transaction.
-        begin(world, true)?;
         for (topic, index) in [(TRANSACTIONS_TOPIC, 0), (TOPIC, 0), (TOPIC, 1)] {
             world.assign(topic, index, vec![2, 3, 4]);
         }
