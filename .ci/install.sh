@@ -36,7 +36,7 @@ install_linters() {
   install shellcheck shellcheck
   install go golang-go
   PATH=$PATH:$tools/bin
-  command -v actionlint >/dev/null || GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
+  is_at_least 1.7.12 actionlint -version || GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 }
 
 install_cargo_deny() { from_conda cargo-deny cargo-deny=0.19.0; }
