@@ -3,6 +3,7 @@
 #                                   `--help` lists the options. The data is in TMPDIR, with a directory and up to 20 kB for each replica.
 # run.sh growth [OPTION..] [CASE..] compares the cost of operations at a usual size and at ten times that size.
 # run.sh tuning [OPTION..] [CASE..] compares Klamm with Apache Kafka under the client settings that tuning guides recommend.
+# run.sh erase [OPTION..]           compares an erasure of 10,000 keys in 10 GB with a consumer that reads them.
 # run.sh lint                       checks the scripts.
 # KLAMM_BIN names the binary. Without it, a debug binary is built, which gives no valid figures. A failed run keeps its logs.
 set -euo pipefail
@@ -20,7 +21,7 @@ if [ "${1:-}" = lint ]; then
   "$tools/bin/ruff" format --no-cache --diff
   mypy=("$tools/bin/mypy" --strict --cache-dir "$tools/mypy-cache-scale")
   "${mypy[@]}" bench
-  MYPYPATH=../overload exec "${mypy[@]}" --explicit-package-bases growth tuning.py
+  MYPYPATH=../overload exec "${mypy[@]}" --explicit-package-bases growth erase.py tuning.py
 fi
 
 if [ -z "${KLAMM_BIN:-}" ]; then
@@ -30,7 +31,7 @@ fi
 export KLAMM_BIN
 # No setting or proxy of the caller may lead a node away from this machine.
 unset "${!KAFKA_@}" "${!KLAMM_BUCKET_@}" {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
-if [[ ${1:-} == growth || ${1:-} == tuning ]]; then
+if [[ ${1:-} == growth || ${1:-} == tuning || ${1:-} == erase ]]; then
   unset KLAMM_PROFILE KLAMM_COMMAND_CONFIG
   # A disk adds noise, and can take minutes to delete thousands of files. `tuning` needs one: reads from tmpfs take a slower path.
   if [[ $1 == growth && -z ${TMPDIR:-} ]] && [ "$(df --output=avail --block-size=1G /dev/shm | tail -n 1)" -ge 6 ]; then export TMPDIR=/dev/shm; fi

@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 from commits import commit_costs
@@ -25,6 +26,7 @@ TOPIC_PARTITIONS = 1_000
 PATIENCE_S = 600
 WRITERS = 4
 SYNCS_PER_SECOND = 2_500
+COMPACTED = "-c cleanup.policy=compact -c max.compaction.lag.ms=10000"
 
 
 def wait_until(what: str, condition: Callable[[], object], pause: float = 0.05) -> None:
@@ -62,8 +64,10 @@ class Run:
     def figures(self) -> Figures:
         self.wait_until_in_sync()
         yield from self.create()
-        if self.options.records:
+        if self.options.records or self.options.compact:
             yield from self.write()
+        if self.options.compact:
+            yield from self.compact()
         offsets = wait_until_served(self.nodes, self.partitions)
         yield "partitions that hold records", sum(offset > 0 for offset in offsets.values())
         yield from self.idle()
@@ -98,20 +102,35 @@ class Run:
         wait_until("all replicas are in sync", lambda: [node.page("readyz?in-sync") for node in self.nodes], pause=0.25)
 
     def create(self) -> Figures:
-        began = time.monotonic()
+        began, configs = time.monotonic(), COMPACTED if self.options.compact else ""
         for topic, count in self.topics.items():
-            self.nodes[0].run(f"topic create {topic} --partitions {count} --replication-factor 3")
+            self.nodes[0].run(f"topic create {topic} --partitions {count} --replication-factor 3 {configs}")
         wait_until_served(self.nodes, self.partitions)
         self.wait_until_in_sync()
         yield "created and served, s", time.monotonic() - began
 
     def write(self) -> Figures:
         began = time.monotonic()
-        commands = [f"bench produce --topic {topic} --count 1 --size 100" for topic in self.topics]
+        commands = [f"bench produce --topic {topic} --count 1 --size 100 --keys 1" for topic in self.topics]
         # Before `bench produce` measures, it writes a record to each partition with acks=all.
         with ThreadPoolExecutor(WRITERS) as writers:
             list(writers.map(self.nodes[0].run, commands))
         yield "first record in each partition, s", time.monotonic() - began
+
+    def compact(self) -> Figures:
+        """Waits for the one pass that the deadline causes in each replica."""
+        began, done = time.monotonic(), 0
+
+        def passes() -> int:
+            return sum(node.checkpointed("cleaner").count("\nscale-") for node in self.nodes)
+
+        def exceeds(count: int) -> bool:
+            return passes() > count
+
+        while done < len(self.nodes) * len(self.partitions):
+            wait_until("more replicas are compacted", partial(exceeds, done), pause=1)
+            done = passes()
+        yield "all replicas compacted after the last write, s", time.monotonic() - began
 
     def idle(self) -> Figures:
         seconds = self.options.idle
@@ -181,6 +200,7 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="run.sh", description=__doc__)
     parser.add_argument("sizes", metavar="PARTITIONS", type=int, nargs="*", default=[1_000, 10_000, 100_000])
     parser.add_argument("--records", action="store_true", help="write a record to each partition; otherwise they stay empty")
+    parser.add_argument("--compact", action="store_true", help="as --records, in compacted topics with max.compaction.lag.ms")
     parser.add_argument("--undo", action="store_true", help="measure an undelete of all partitions and a member's commits instead")
     parser.add_argument("--kill", choices=("active", "standby"), default="active", help="the controller on the killed node")
     parser.add_argument("--idle", metavar="SECONDS", type=float, default=10, help="measure the idle nodes so long")

@@ -19,6 +19,7 @@ class Node:
         count = len(ports) // 3
         self.port, controller_port, self._http_port = ports[node_id - 1 :: count]
         self.log, self._properties = folder / f"{node_id}.log", folder / f"{node_id}.properties"
+        self._data = folder / f"data/{node_id}"
         voters = ",".join(f"{voter}@127.0.0.1:{ports[count + voter - 1]}" for voter in IDS[:count])
         lines = [
             "process.roles=broker,controller",
@@ -27,7 +28,7 @@ class Node:
             f"listeners=PLAINTEXT://127.0.0.1:{self.port},CONTROLLER://127.0.0.1:{controller_port}",
             "controller.listener.names=CONTROLLER",
             f"klamm.http.listener=127.0.0.1:{self._http_port}",
-            f"log.dirs={folder}/data/{node_id}",
+            f"log.dirs={self._data}",
         ]
         self._properties.write_text("\n".join(lines + settings) + "\n")
         self.start()
@@ -65,6 +66,9 @@ class Node:
 
     def is_active_controller(self) -> bool:
         return b"\nklamm_controller_active 1" in self.page("metrics?without=jmx&without=kafka-exporter")
+
+    def checkpointed(self, kind: str) -> str:
+        return (self._data / f"{kind}-offset-checkpoint").read_text()
 
     def cpu_seconds(self) -> float:
         # The id that clock_getcpuclockid gives. /proc counts only in steps of 10 ms.
