@@ -2,17 +2,18 @@
 
 import random
 from collections import Counter
-from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
 
 from alerts import TREND, Alerts
-from faults import DOWN, RECURRING, ROLLING_RESTART, Fault
+from audit import Audit
+from erasures import Erasures
+from faults import ALL_DOWN, DOWN, POWER_CUT, ROLLING_RESTART, Fault, schedule
 from lab import MB, Lab, run
 from load import SCARCITY, Load, create_topics
 from plan import BACKUP_SECONDS, EXPECTED_SHARE
 from rounds import verified
-from secured import RECOVERY_SECONDS, SecuredNodes
+from secured import KERBEROS_USER, RECOVERY_SECONDS, SecuredNodes
 from story import Story, clock
 from watch import Watch
 from write_waits import REFILL
@@ -20,7 +21,7 @@ from write_waits import REFILL
 # A round has this many seconds without a fault, before and after it. A stall shows only in that time.
 CALM_BEFORE, CALM_AFTER = (20, 60), 70
 PROGRESS_SECONDS = 30
-# A round with a rolling restart may take this long.
+# A round that restarts all nodes may take this long.
 RESTART_SECONDS = 400
 # In less time, the written bytes depend on which phases and faults happened to meet.
 VOLUME_SECONDS = 1200
@@ -35,7 +36,7 @@ class Course:
         self._nodes = SecuredNodes(lab, story.plan, first_binary)
         self._watch = Watch(self._nodes, story)
         self._alerts = Alerts(lab, story, self._nodes.all)
-        # After a third of the run, one node is no longer restarted, so that a leak can show.
+        # After a third of the run, one node is no longer restarted until the last power cut, so that a leak can show.
         self._lasting = self._chance.choice(self._nodes.all)
         self._lasting_since = story.plan.seconds / 3
 
@@ -45,12 +46,20 @@ class Course:
             self._start_all()
             create_topics(self._nodes)
             load = Load(self._lab, self._story, self._nodes)
+            erasures = Erasures(self._nodes, self._story)
         self._lab.thread(lambda: self._show_progress(load))
         self._upgrade()
-        self._rounds(load)
-        self._watch.judge_growth(self._lasting, self._lasting_since)
+        audit, upgraded_at = Audit(self._nodes, self._story, erasures.requests), self._story.now()
+        load.start_kerberos(self._nodes.client_file(KERBEROS_USER))
+        self._rounds(load, erasures)
+        self._nodes.kdc.judge(self._story, self._story.now() - upgraded_at)
         load.finish()
+        erasures.finish()
+        audit.finish()
         self._restore(load)
+        with self._story.during("search of the restored files", False, SCARCITY):
+            erasures.judge_restored()
+        audit.judge_restored()
         explained = ", ".join(sorted(self._alerts.explained)) or "none"
         self._story.result(f"With a cause: {self._watch.explained_errors} errors in the logs, and these alerts: {explained}.")
 
@@ -77,32 +86,44 @@ class Course:
             self._lab.pause(CALM_BEFORE[0])
             self._cause(ROLLING_RESTART._replace(name="upgrade"))
             self._nodes.change("cluster", "upgrade", "finish", "--yes")
+        groups = self._nodes.report("cluster", "describe")["survives"]
+        if not groups or not all(group["lostDisk"] and group["powerCut"] for group in groups):
+            self._story.fail(f"after the upgrade, the defaults don't protect every topic from a lost disk and a power cut: {groups}")
 
-    def _faults(self) -> Iterator[Fault]:
-        """Each kind comes once before any comes again. The rolling restart comes first, because it can't spare a node."""
-        yield ROLLING_RESTART
-        while True:
-            for fault in self._chance.sample(RECURRING, len(RECURRING)):
-                if fault is not ROLLING_RESTART or self._story.now() + RESTART_SECONDS < self._lasting_since:
-                    yield fault
-
-    def _rounds(self, load: Load) -> None:
+    def _rounds(self, load: Load, erasures: Erasures) -> None:
         story, counts = self._story, Counter[str]()
         began, bytes_before = story.now(), load.written_bytes
         self._lab.thread(load.vary)
-        for number, fault in enumerate(self._faults(), 1):
-            with verified(self._nodes, story, number):
-                self._lab.pause(self._chance.uniform(*CALM_BEFORE))
-                self._cause(fault)
-                self._lab.pause(CALM_AFTER)
+
+        def play(fault: Fault) -> None:
             counts[fault.name.partition(" of node")[0]] += 1
+            self._round(counts.total(), fault, erasures)
+
+        for fault in schedule(self._chance, lambda: story.now() + RESTART_SECONDS < story.plan.seconds / 3):
+            play(fault)
             if story.now() >= story.plan.seconds:
                 break
+        self._judge_volume(load.written_bytes - bytes_before, story.now() - began)
+        self._watch.judge_growth(self._lasting, self._lasting_since)
+        # It meets logs that have aged through the whole run.
+        play(POWER_CUT)
         story.result(f"Faults and tasks: {', '.join(f'{name} ({count})' for name, count in counts.items())}.")
-        written, expected = load.written_bytes - bytes_before, EXPECTED_SHARE * story.plan.steady_rate * (story.now() - began)
-        figures = f"{written / 1e9:.1f} GB in {clock(story.now() - began)}, of at least {expected / 1e9:.1f} GB"
-        if story.now() - began < VOLUME_SECONDS:
-            story.result(f"Written after the upgrade: {written / 1e9:.1f} GB, which isn't judged in so short a run.")
+
+    def _round(self, number: int, fault: Fault, erasures: Erasures) -> None:
+        with verified(self._nodes, self._story, number):
+            self._lab.pause(self._chance.uniform(*CALM_BEFORE))
+            with erasures.one() if fault.erases else nullcontext():
+                self._cause(fault)
+                calm_until = self._story.now() + CALM_AFTER
+            erasures.read()
+            self._lab.pause(calm_until - self._story.now())
+
+    def _judge_volume(self, written: float, seconds: float) -> None:
+        story = self._story
+        expected = EXPECTED_SHARE * story.plan.steady_rate * seconds
+        figures = f"{written / 1e9:.1f} GB in {clock(seconds)}, of at least {expected / 1e9:.1f} GB"
+        if seconds < VOLUME_SECONDS:
+            story.result(f"Written after the upgrade: {figures}. That isn't judged in so short a run.")
         elif written < expected:
             story.fail(f"too little has passed through the cluster: {figures}")
         else:
@@ -118,7 +139,7 @@ class Course:
             with story.during(REFILL, False, frozenset()) if fault.empties_disk else nullcontext():
                 nodes.wait_until_in_sync()
         story.say(f"recovered, {story.now() - began:.0f} s after the {name} began")
-        if fault.cause is ROLLING_RESTART.cause:
+        if fault.cause in (ROLLING_RESTART.cause, POWER_CUT.cause):
             self._lasting_since = max(self._lasting_since, story.now())
 
     def _restore(self, load: Load) -> None:
@@ -131,7 +152,7 @@ class Course:
             story.fail(f"the bucket has grown to {size / 1e9:.1f} GB, although its cleanup should keep it smaller")
         began = story.now()
         story.say("loss of all disks, and restore")
-        with story.during("restore", True, DOWN | {"KlammOfflinePartitions", "KlammUnderMinIsr", "KlammUncleanElection", TREND}):
+        with story.during("restore", True, ALL_DOWN | {"KlammUncleanElection", TREND}):
             for node in nodes.all:
                 nodes.kill_node(node)
             for node in nodes.all:

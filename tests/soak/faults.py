@@ -1,6 +1,7 @@
 """The faults and the operator's tasks. Each returns when it is over, which may be before the cluster has recovered."""
 
-from collections.abc import Callable
+import random
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from alerts import TREND
@@ -10,9 +11,12 @@ from secured import SecuredNodes
 from story import Story
 
 OUTAGE_SECONDS = 20
+POWERLESS_SECONDS = 5
+MAJORITY_SECONDS = 120
 # A replica that catches up takes all the CPU or link that it can get, and the disk time that clients leave.
 CATCH_UP = frozenset({"KlammResourceScarce", "KlammUnderReplicated"})
 DOWN = CATCH_UP | {"KlammNodeDown", "KlammBrokerFenced"}
+ALL_DOWN = DOWN | {"KlammActiveControllers", "KlammOfflinePartitions", "KlammUnderMinIsr"}
 
 
 class Fault(NamedTuple):
@@ -26,11 +30,29 @@ class Fault(NamedTuple):
     disturbs: bool = True
     # Whether the victim recovers by a refill.
     empties_disk: bool = False
+    # Whether an erasure is requested just before it.
+    erases: bool = False
 
 
 def kill(nodes: SecuredNodes, _: Story, victim: Node) -> None:
     nodes.kill_node(victim)
     nodes.lab.pause(OUTAGE_SECONDS)
+    nodes.start_node(victim)
+
+
+def cut_power(nodes: SecuredNodes, story: Story, victim: Node) -> None:
+    """The victim returns only when the other two take writes again, because a majority must be enough."""
+    nodes.cut_power()
+    nodes.lab.pause(POWERLESS_SECONDS)
+    began = story.now()
+    for node in nodes.all:
+        if node is not victim:
+            nodes.start_node(node)
+    seconds = nodes.lab.time_until(lambda: story.written_at > began, MAJORITY_SECONDS)
+    if seconds is None:
+        story.fail(f"after a power cut, the nodes take no writes without node {victim.id} for {MAJORITY_SECONDS} s")
+    else:
+        story.result(f"After a power cut of all nodes, the streams went on {seconds:.0f} s after the start of two nodes.")
     nodes.start_node(victim)
 
 
@@ -59,7 +81,7 @@ def restart_all(nodes: SecuredNodes, _: Story, __: Node) -> None:
     for node in nodes.all:
         nodes.wait_until_safe_to_stop(node)
         nodes.stop_node(node)
-        node.binary = nodes.lab.binary
+        nodes.upgrade(node)
         nodes.start_node(node)
 
 
@@ -86,12 +108,25 @@ def undelete(nodes: SecuredNodes, story: Story, _: Node) -> None:
 
 
 ROLLING_RESTART = Fault("rolling restart", restart_all, DOWN, True)
+# Its elections must be clean, so it doesn't explain KlammUncleanElection.
+POWER_CUT = Fault("power cut", cut_power, ALL_DOWN, False, erases=True)
 
 RECURRING = [
-    Fault("kill of node {}", kill, DOWN, True),
+    Fault("kill of node {}", kill, DOWN, True, erases=True),
     Fault("network partition of node {}", cut_off, DOWN, False),
     Fault("disk stall of node {}", stall_disk, DOWN | {"KlammLogDirectoryStalled"}, False),
-    Fault("undelete", undelete, frozenset(), False, disturbs=False),
+    Fault("undelete", undelete, frozenset(), False, disturbs=False, erases=True),
     Fault("replaced disk of node {}", replace_disk, DOWN | {TREND}, True, empties_disk=True),
     ROLLING_RESTART,
 ]
+
+
+def schedule(chance: random.Random, may_restart_all: Callable[[], bool]) -> Iterator[Fault]:
+    """Each recurring kind comes once before any comes again. While all nodes may restart, a power cut follows each."""
+    yield from (POWER_CUT, ROLLING_RESTART)
+    while True:
+        for fault in chance.sample(RECURRING, len(RECURRING)):
+            if fault is not ROLLING_RESTART or may_restart_all():
+                yield fault
+                if may_restart_all():
+                    yield POWER_CUT

@@ -4,20 +4,24 @@ import random
 import subprocess
 import threading
 from contextlib import nullcontext, suppress
+from pathlib import Path
 from typing import NamedTuple
 
 from lab import MB, Aborted, Lab
-from secured import SecuredNodes
+from people import COMPACTED, ORDINARY, PARTITIONS
+from plan import STEADY_DISK_SHARE
+from secured import KERBEROS_USER, SecuredNodes
 from story import Span, Story
 from write_waits import REFILL, WriteWaits
 
 SCHEMA = '{"type":"record","name":"Payment","fields":[{"name":"id","type":"long"}]}'
 # The longest time without progress, in seconds, while there is no fault. Groups may wait for the session or the lock of a member.
 WAITS_MAX = {"write": 20, "transaction": 20, "read": 60, "queue": 90}
-# No fault takes more than one node, so the others must go on.
+# A fault leaves two nodes, which must go on. After a power cut, two nodes return within seconds.
 FAULT_SECONDS_MAX = 60
 # Java reports a failed transaction up to this long after the fault.
 AFTERMATH_SECONDS = 60
+SAMPLE_SECONDS = 1
 # What a peak or a replay explains. A replay may outlast its phase.
 SCARCITY = frozenset({"KlammResourceScarce"})
 
@@ -29,9 +33,15 @@ class Topic(NamedTuple):
 
 
 # `klamm verify` adds its own topics. The retention is twice the lag that clients/Stream.java allows.
-TOPICS = [
+STREAMS = [
     Topic("soak-hot", 20, [f"segment.bytes={16 * MB}", f"retention.bytes={64 * MB}"]),
     Topic("soak-cold", 400, [f"segment.bytes={MB}", f"retention.bytes={MB}"]),
+    Topic("soak-kerberos", 4, [f"segment.bytes={MB}", f"retention.bytes={MB}"]),
+]
+TOPICS = [
+    *STREAMS,
+    Topic(ORDINARY, PARTITIONS, ["segment.ms=120000", f"retention.bytes={8 * MB}"]),
+    Topic(COMPACTED, PARTITIONS, ["segment.ms=120000", "cleanup.policy=compact"]),
     Topic("soak-table", 40, ["cleanup.policy=compact", "segment.ms=120000"]),
     Topic("soak-queue", 16, ["retention.ms=1200000", "segment.ms=120000", "klamm.schema.value=content"]),
 ]
@@ -55,10 +65,13 @@ def create_topics(nodes: SecuredNodes) -> None:
     schema.write_text(SCHEMA)
     nodes.change("schema", "register", "soak-queue-value", str(schema))
     for topic in TOPICS:
-        nodes.change("topic", "create", topic.name, f"--partitions={topic.partitions}", *(f"--config={it}" for it in topic.settings))
+        # Release 0.5 would give a topic one replica.
+        shape = [f"--partitions={topic.partitions}", "--replication-factor=3"]
+        nodes.change("topic", "create", topic.name, *shape, *(f"--config={it}" for it in topic.settings))
     nodes.change("config", "alter", "group", "soak-queue", "--config=share.auto.offset.reset=earliest")
     nodes.change("user", "create", "app", stdin=nodes.password)
     nodes.change("acl", "allow", "app", "--producer", "--consumer", "--topic=soak-*", "--group=soak-*", "--transactional-id=soak-*")
+    nodes.change("acl", "allow", KERBEROS_USER, "--producer", "--consumer", "--topic=soak-kerberos", "--group=soak-kerberos")
 
 
 class Load:
@@ -75,7 +88,7 @@ class Load:
         self.last_sample: dict[str, float] = {}
         # A long garbage collection looks like a stall of the cluster. Its log tells them apart.
         memory = ["-Xms1g", "-Xmx1g", "-XX:+UseSerialGC", f"-Xlog:gc:file={lab.logs / 'java-gc.log'}:utctime"]
-        java = ["java", *memory, "-XX:-UsePerfData", "Soak", str(nodes.client_file("app"))]
+        java = ["java", *memory, "-XX:-UsePerfData", f"-Djava.security.krb5.conf={nodes.kdc.conf}", "Soak", str(nodes.client_file("app"))]
         with (lab.logs / "java.log").open("ab") as log:
             pipe = subprocess.PIPE
             self._java = subprocess.Popen(java, stdin=pipe, stdout=pipe, stderr=log, text=True, bufsize=1, start_new_session=True)
@@ -113,12 +126,14 @@ class Load:
     def _judge(self, sample: dict[str, float]) -> None:
         story, self.last_sample = self._story, sample
         self.written_bytes += sample["written"] * sample["seconds"]
+        story.written_at = story.now() - sample["write-wait"]
         for name in ("written", "read", "replayed"):
             story.measure("throughput", name, sample[name] / MB)
         for name in sample.keys() & {"median", "p99"}:
             story.measure("latency", name, sample[name])
-        disk_share = self.phase.rate * story.plan.steady_rate / story.plan.disk_rate()
-        self._write_waits.add(max(sample.get("longest", 0) / 1000, sample["write-wait"]), self.phase.name, disk_share)
+        # `write-wait` counts from the sample before the write, so it is up to one interval too long.
+        longest = max(sample.get("longest", 0) / 1000, sample["write-wait"] - SAMPLE_SECONDS)
+        self._write_waits.add(longest, self.phase.name, self.phase.rate * STEADY_DISK_SHARE)
         for name, limit in WAITS_MAX.items():
             story.measure("waits", name, sample[f"{name}-wait"])
             wait = sample[f"{name}-wait"]
@@ -150,7 +165,10 @@ class Load:
 
     def _wait_for(self, command: str, what: str) -> None:
         self._command(command)
-        self._lab.wait_for(what, lambda: command in self._done, limit=600)
+        self._lab.wait_for(what, lambda: command.partition(" ")[0] in self._done, limit=600)
+
+    def start_kerberos(self, settings: Path) -> None:
+        self._wait_for(f"kerberos {settings}", "the first login with Kerberos")
 
     def finish(self) -> None:
         self._ending.set()

@@ -14,6 +14,10 @@ BACKUP_SECONDS = 2 * 3600
 BACKUP_COPIES = 2
 # The file system of the bucket shrinks the streams' records to about a twentieth. The other topics shrink less.
 BACKUP_COMPRESSION = 10
+# A disk gets so many bytes for each byte of the clients, because each sync also writes to the node's journal or to that of ext4.
+WRITE_AMPLIFICATION = 1.5
+# The share of a disk's rate that the steady load takes.
+STEADY_DISK_SHARE = 0.5
 # Quiet phases and faults lower the mean rate. With the default rate, this share is 50 GB in 90 minutes.
 EXPECTED_SHARE = 0.76
 
@@ -26,7 +30,7 @@ class Plan:
     cores: float
 
     def disk_rate(self) -> int:
-        return 2 * self.steady_rate
+        return round(self.steady_rate * WRITE_AMPLIFICATION / STEADY_DISK_SHARE)
 
     def backup_bytes(self) -> int:
         return min(self.seconds, BACKUP_SECONDS) * self.steady_rate * BACKUP_COPIES

@@ -37,6 +37,7 @@ CHARTS = [
     Chart("waits", "Longest time without progress, s"),
     Chart("memory", f"Memory without the page cache, MB of {MEMORY_BYTES // MB}"),
     Chart("disk", f"Disk use, MB of {DISK_BYTES // MB:,}"),
+    Chart("writes", "Writes to the disk, MB/s", shows_mean=True),
     Chart("files", "Open files"),
     Chart("threads", "Threads"),
 ]
@@ -120,7 +121,8 @@ def page(story: Story) -> str:
 <p>It ran for {clock(story.now())}. Each of the three nodes had {limits}.</p>
 <ul>{"".join(failures + results)}</ul>
 <h2>Over time</h2>
-<p>A red area is a fault, until all replicas are in sync again. A bar on the time axis is a peak, a replay, a refill or an undelete.</p>
+<p>A red area is a fault, until all replicas are in sync again.
+A bar on the time axis is a peak, a replay, a refill, an erasure or an undelete.</p>
 {"".join(figure(story, chart) for chart in CHARTS)}
 <h2>Longest wait of a write, by fault and load</h2>
 {longest_waits(story)}

@@ -28,7 +28,7 @@ if [ "${1:-}" = lint ]; then
 fi
 
 binary=$(realpath -e "${KLAMM_BIN:?must be the path of a release build. cargo xtask soak builds one.}")
-PATH=$PATH:$COMPAT_HOME/prometheus/usr/bin
+PATH=$PATH:/usr/sbin:$COMPAT_HOME/prometheus/usr/bin
 # No setting of the caller may lead a node or a command away from this machine.
 unset "${!KAFKA_@}" "${!KLAMM_@}"
 ulimit -n 8192

@@ -17,7 +17,7 @@ from plan import ROOT, Plan
 from report import page
 from story import Story, show
 
-PROGRAMS = ["ip", "java", "losetup", "mkfs.btrfs", "mkfs.ext4", "nsenter", "openssl", "prometheus", "unshare"]
+PROGRAMS = ["ip", "java", "kadmin.local", "losetup", "mkfs.btrfs", "mkfs.ext4", "nsenter", "openssl", "prometheus", "unshare", "xfs_io"]
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
@@ -37,9 +37,9 @@ def positive(text: str) -> float:
 def arguments() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser("cargo xtask soak", description=__doc__)
     add = parser.add_argument
-    add("--duration", type=seconds, default="90m", help="time under load, without the final restore (default: %(default)s)")
+    add("--duration", type=seconds, default="90m", help="time until the last power cut and the restore (default: %(default)s)")
     add("--seed", type=int, help="repeats the order of the faults and of the load's phases (default: random)")
-    add("--rate", type=positive, default=12, metavar="MB", help="MB a second of steady load; the disks take twice that (default: 12)")
+    add("--rate", type=positive, default=12, metavar="MB", help="MB a second of steady load, half of what the disks take (default: 12)")
     add("--cores", type=positive, default=0.6, help="CPU quota of each node (default: %(default)s)")
     add("--first-binary", type=Path, metavar="PATH", help="the release that the nodes begin with (default: builds 0.5)")
     add("--report", type=Path, default="klamm-soak.html", metavar="FILE", help="where the report goes (default: %(default)s)")

@@ -65,6 +65,8 @@ class Story:
         self.failures: list[Remark] = []
         self.results: list[str] = []
         self.longest_waits: dict[Period, float] = {}
+        # Each partition that had a record to write at this time has since acknowledged one.
+        self.written_at = 0.0
         self.ended_at = math.inf
         self._began = monotonic()
         self._lock = threading.Lock()

@@ -27,6 +27,11 @@ class Resource(NamedTuple):
     slack: int
 
 
+class Written(NamedTuple):
+    time: float
+    bytes: int
+
+
 RESOURCES = [
     Resource("memory", "MB", 24),
     Resource("files", "open files", 50),
@@ -40,6 +45,7 @@ class Watch:
         self._nodes = nodes
         self._story = story
         self._read_bytes = dict.fromkeys(nodes.all, 0)
+        self._written = dict.fromkeys(nodes.all, Written(0, 0))
         self.explained_errors = 0
 
     def look(self) -> None:
@@ -50,7 +56,14 @@ class Watch:
                 raise Aborted(f"node {node.id} has exited unasked: {node.why_stopped()}")
             if process:
                 self._measure(node, process.pid)
+            self._measure_writes(node)
             self._read_log(node)
+
+    def _measure_writes(self, node: Node) -> None:
+        earlier, now = self._written[node], Written(self._story.now(), self._nodes.disks[node.id].bytes_written())
+        self._written[node] = now
+        if 0 < earlier.time < now.time:
+            self._story.measure("writes", f"node {node.id}", (now.bytes - earlier.bytes) / (now.time - earlier.time) / MB)
 
     def _measure(self, node: Node, pid: int) -> None:
         # The process may end at any moment.

@@ -19,6 +19,7 @@ final class Member implements ConsumerRebalanceListener {
     private final KafkaConsumer<byte[], byte[]> consumer;
     private final Map<Integer, Long> committedAtAssignment = new HashMap<>();
     private final Map<Integer, Long> next = new HashMap<>();
+    private double assignedAt = Double.POSITIVE_INFINITY;
 
     Member(Stream stream) {
         this.stream = stream;
@@ -39,6 +40,11 @@ final class Member implements ConsumerRebalanceListener {
                 }
             }
         }
+    }
+
+    /** The time since it has first got some. */
+    double secondsWithPartitions() {
+        return Math.max(0, Clients.now() - assignedAt);
     }
 
     private void take(ConsumerRecord<byte[], byte[]> record) {
@@ -71,6 +77,9 @@ final class Member implements ConsumerRebalanceListener {
 
     @Override
     public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
+        if (!partitions.isEmpty()) {
+            assignedAt = Math.min(assignedAt, Clients.now());
+        }
         partitions.forEach(partition -> committedAtAssignment.put(partition.partition(), stream.committed.get(partition.partition())));
     }
 

@@ -84,8 +84,9 @@ final class Stream {
         tasks.add(clients.start("the lasting member of " + shape.topic, () -> new Member(this).read(isDone)));
         tasks.add(clients.start("the passing member of " + shape.topic, () -> {
             while (!isDone.getAsBoolean()) {
-                double leavesAt = Clients.now() + 40;
-                new Member(this).read(() -> Clients.now() > leavesAt || isDone.getAsBoolean());
+                // A member that closes while it waits to join can't leave. The group would wait for one session after the other.
+                var member = new Member(this);
+                member.read(() -> member.secondsWithPartitions() > 40 || isDone.getAsBoolean());
                 for (int second = 0; second < 20 && !isDone.getAsBoolean(); second++) {
                     Thread.sleep(1_000);
                 }
