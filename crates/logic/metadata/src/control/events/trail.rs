@@ -138,7 +138,9 @@ impl Changed<'_> {
         let topic_id = |image: &MetadataImage| image.topic(AUDIT_TOPIC).map(|topic| topic.id);
         if topic_id(before).is_some() && topic_id(before) != topic_id(after) {
             let who = principal(self.request).unwrap_or_default();
-            additions.add_gap(0, format!("{who} removed {AUDIT_TOPIC} with all earlier records"));
+            // A full outbox takes it too, because a lost topic is purged just then.
+            let text = format!("{who} removed {AUDIT_TOPIC} with all earlier records");
+            additions.append(AuditRecord::gap(0, text).at(now));
         }
         for gone in before.brokers().filter(|broker| after.broker(broker.id).is_none()) {
             additions.end(before.audit().source(gone.id));

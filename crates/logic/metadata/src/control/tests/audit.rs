@@ -169,8 +169,7 @@ fn a_report_counts_once_and_only_a_last_report_prevents_a_gap() {
     assert_eq!(take(&mut cluster), ["read topic t"; 2]);
 }
 
-#[test]
-fn a_full_outbox_refuses_no_change_and_leaves_a_gap() {
+fn with_full_outbox() -> Cluster {
     let mut cluster = audited();
     for sequence in (3..).take(OUTBOX_RECORDS_MAX) {
         let record = AuditRecord {
@@ -179,6 +178,21 @@ fn a_full_outbox_refuses_no_change_and_leaves_a_gap() {
         };
         cluster.image.replay(&record.into()).unwrap();
     }
+    cluster
+}
+
+#[test]
+fn a_full_outbox_still_says_who_has_removed_the_topic() {
+    let mut cluster = with_full_outbox();
+    let topic_id = uuid_bytes(cluster.image.topic(AUDIT_TOPIC).unwrap().id.0);
+    cluster.request_all(&[from_ann(Request::PurgeTopic(PurgeTopicRequest { topic_id }))]);
+    let last = take(&mut cluster).pop().unwrap();
+    assert_eq!(last, "User:ann removed __klamm_audit with all earlier records");
+}
+
+#[test]
+fn a_full_outbox_refuses_no_change_and_leaves_a_gap() {
+    let mut cluster = with_full_outbox();
     assert!(!cluster.image.audit().takes_sums());
     cluster.request_all(&[creation(["a", "b"].into_iter().map(str::to_owned))]);
     assert!(cluster.image.topic("b").is_some());
