@@ -10,9 +10,10 @@ use parking_lot::Mutex;
 use crate::collector::Collector;
 use crate::sums::Tally;
 
-/// These two limits keep a connection's maps below 80 KiB. Further names take the collector's lock each time.
-const NAMES_MAX: usize = 256;
-const NAME_BYTES_MAX: usize = 249;
+/// A quarter of the memory that the node estimates for a connection. Further names take the collector's lock each time.
+const BYTES_MAX: usize = 8 << 10;
+/// The memory of an entry beside its name.
+const ENTRY_BYTES: usize = 56;
 
 /// What a client does with a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +30,13 @@ pub enum Use {
 
 /// The tallies of a connection, for each [`Use`] by name.
 #[derive(Debug, Default)]
-pub struct ConnectionUses(Mutex<[BTreeMap<Box<str>, Arc<Tally>>; 4]>);
+pub struct ConnectionUses(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    tallies: [BTreeMap<Box<str>, Arc<Tally>>; 4],
+    bytes: usize,
+}
 
 impl ConnectionUses {
     /// Counts one request. Only the first one for a name needs the client's `origin`.
@@ -38,8 +45,8 @@ impl ConnectionUses {
         if !collector.is_on() {
             return;
         }
-        let mut tallies = self.0.lock();
-        if let Some(tally) = tallies[usage as usize].get(name) {
+        let mut state = self.0.lock();
+        if let Some(tally) = state.tallies[usage as usize].get(name) {
             return tally.add(bytes as u64);
         }
         let first = || AuditRecord {
@@ -47,10 +54,10 @@ impl ConnectionUses {
             ..usage.record(name).by(&origin())
         };
         if let Some(tally) = collector.tally(first)
-            && tallies.iter().map(BTreeMap::len).sum::<usize>() < NAMES_MAX
-            && name.len() <= NAME_BYTES_MAX
+            && state.bytes + ENTRY_BYTES + name.len() <= BYTES_MAX
         {
-            tallies[usage as usize].insert(name.into(), tally);
+            state.bytes += ENTRY_BYTES + name.len();
+            state.tallies[usage as usize].insert(name.into(), tally);
         }
     }
 }

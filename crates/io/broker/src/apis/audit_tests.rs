@@ -125,3 +125,26 @@ async fn a_change_whose_client_leaves_before_the_answer_is_recorded() {
     assert!(lone.send(0, &removal()).now_or_never().is_none());
     assert!(taken(&lone)[0].is_uncertain);
 }
+
+#[tokio::test(start_paused = true)]
+async fn what_a_connection_remembers_takes_at_most_half_of_its_estimated_memory() {
+    for length in [1, 30, 249] {
+        let (lone, acls) = (audited().await, access::Acls::default());
+        let names = Vec::from_iter((0..1_000).map(|number| format!("{number:length$}")));
+        let (audit, other) = (&lone.context().security.audit, auditing::ConnectionUses::default());
+        // The sums themselves belong to the node.
+        for name in &names {
+            other.count(audit, auditing::Use::Group, name, 0, || lone.client.origin());
+        }
+        let used = allocation_counter::measure(|| {
+            for name in &names {
+                let (operation, resource) = (Operation::Read, Resource::group(name));
+                lone.client.count_use(audit, auditing::Use::Group, name, 0);
+                lone.client
+                    .groups
+                    .note_allowed(&acls, access::Action { operation, resource });
+            }
+        });
+        assert!(used.bytes_current <= 16 << 10, "{length}: {used:?}");
+    }
+}

@@ -10,9 +10,10 @@ use std::sync::Arc;
 use access::{Acls, AclsVersion, Action, Groups, Operation};
 use parking_lot::Mutex;
 
-/// These two limits keep a connection's answers below 80 KiB. Further resources are decided each time.
-const NAMES_MAX: usize = 256;
-const NAME_BYTES_MAX: usize = 249;
+/// A quarter of the memory that the node estimates for a connection. Further resources are decided each time.
+const BYTES_MAX: usize = 8 << 10;
+/// The memory of an answer beside its name.
+const ENTRY_BYTES: usize = 56;
 
 #[derive(Debug, Default)]
 pub(crate) struct ClientGroups(Mutex<State>);
@@ -24,6 +25,7 @@ struct State {
     version: AclsVersion,
     /// The [`bit`]s of the allowed actions, by the resource's name.
     allowed: HashMap<Box<str>, u32>,
+    bytes: usize,
 }
 
 impl ClientGroups {
@@ -33,9 +35,10 @@ impl ClientGroups {
 
     /// Takes the groups of a login. No request of the connection may be running (CONN-8).
     pub(crate) fn set(&self, of_token: Arc<Groups>) {
-        let mut state = self.0.lock();
-        state.of_token = of_token;
-        state.allowed.clear();
+        *self.0.lock() = State {
+            of_token,
+            ..State::default()
+        };
     }
 
     /// Whether exactly these ACLs have allowed the action before.
@@ -56,11 +59,13 @@ impl ClientGroups {
         };
         let mut state = self.0.lock();
         if state.version != *acls.version() {
-            state.version = acls.version().clone();
-            state.allowed.clear();
+            (state.version, state.allowed, state.bytes) = (acls.version().clone(), HashMap::new(), 0);
         }
-        if state.allowed.len() < NAMES_MAX && name.len() <= NAME_BYTES_MAX {
-            *state.allowed.entry(name.into()).or_default() |= bit;
+        if let Some(bits) = state.allowed.get_mut(name) {
+            *bits |= bit;
+        } else if state.bytes + ENTRY_BYTES + name.len() <= BYTES_MAX {
+            state.bytes += ENTRY_BYTES + name.len();
+            state.allowed.insert(name.into(), bit);
         }
     }
 }
