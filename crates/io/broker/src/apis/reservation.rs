@@ -17,6 +17,7 @@ use replicas::{MemoryBudgets, MemoryPool, ResponseRoom};
 use wire::messages::ApiKey;
 
 use super::exchange::{ApiFault, Handled, Handling};
+use super::own_calls::weight;
 use super::table::{Handler, api_name};
 use crate::context::ApiRequest;
 
@@ -66,7 +67,10 @@ fn own_pool(budgets: &MemoryBudgets, key: ApiKey) -> Option<&Arc<MemoryPool>> {
 
 /// The bytes to reserve for a request's elements (RESERVE-1).
 pub(super) fn weigh(budgets: &MemoryBudgets, key: ApiKey, request: &ApiRequest) -> Result<usize, ApiFault> {
-    let bytes = wire::decoded_bytes(request.header.api_key, request.header.api_version, &request.body);
+    let mut bytes = wire::decoded_bytes(request.header.api_key, request.header.api_version, &request.body);
+    if key == ApiKey::DescribeCluster {
+        bytes += weight::of_calls(request);
+    }
     let most = match own_pool(budgets, key) {
         // Replicas shrink the pool, but a client must still be able to use all of them. It then takes the whole pool.
         Some(pool) if bytes > pool.size_bytes() => budgets.limit.whole().bytes_for(MemoryShare::Entries),

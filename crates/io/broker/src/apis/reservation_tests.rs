@@ -232,3 +232,32 @@ fn a_batch_is_accepted_and_searched_without_being_whole_in_memory() {
     });
     assert!(counted.bytes_max < 2 << 20, "{}", counted.bytes_max);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_lists_in_an_own_call_count_like_the_elements_of_a_request() {
+    use metadata::proto::{EraseCall, KeptCall, PreviewDeletionRequest, kept_call};
+    use wire::OwnCall as _;
+
+    let lone = small_broker().await;
+    let erase = |count| EraseCall {
+        keys: vec!["ann".into(); count],
+        ..EraseCall::default()
+    };
+    let preview = KeptCall {
+        call: Some(kept_call::Call::Preview(PreviewDeletionRequest {
+            names: vec![String::new(); 100_000],
+        })),
+        ..KeptCall::default()
+    };
+    for request in [erase(100_000).request(), preview.request()] {
+        let refused = lone.send(1, &request).await;
+        assert!(matches!(refused, Err(ApiFault::TooLarge { .. })), "{refused:?}");
+    }
+
+    let all = exhaust(&lone.context().shared.budgets.responses);
+    lone.ask(1, &erase(10).request()).await;
+    let mut waiting = lone.send(1, &erase(10_000).request());
+    assert!(timeout(Duration::from_secs(5), &mut waiting).await.is_err());
+    drop(all);
+    assert!(waiting.await.is_ok());
+}

@@ -28,3 +28,4 @@ pub(super) mod set_aside_logs;
 pub(super) mod skip_damage;
 pub(super) mod usage_call;
 pub(super) mod user_groups_call;
+pub(super) mod weight;
