@@ -216,6 +216,14 @@ impl RecordFile {
         self.health.change("sync in", None, || self.file.sync_data())
     }
 
+    /// See [`File::write_out`]. The bytes leave the backlog with the call that waits for them.
+    pub(crate) fn send(&self, range: Range<u64>, wait: bool) -> io::Result<()> {
+        let _syncing = self.syncing.lock();
+        let bytes = range.end.saturating_sub(self.unwritten.lock().start);
+        let Piece { in_flight, .. } = self.take(if wait { bytes } else { 0 });
+        self.write_out(&Piece { range, in_flight }, wait)
+    }
+
     fn unwritten_bytes(&self) -> u64 {
         let unwritten = self.unwritten.lock();
         unwritten.end - unwritten.start

@@ -47,6 +47,18 @@ fn a_large_sync_runs_in_steps_and_a_small_one_is_a_single_call() {
 }
 
 #[test]
+fn bytes_that_the_writer_sends_leave_the_backlog_when_it_has_waited_for_them() {
+    let directory = Directory::new();
+    let (file, backlog) = (directory.write("0.log.cleaned", MIB), directory.health.backlog());
+    file.write_out(0..MIB / 4, false).unwrap();
+    assert_eq!(backlog.bytes(), MIB);
+    file.write_out(0..MIB / 4, true).unwrap();
+    assert_eq!((backlog.bytes(), backlog.stepped_bytes()), (3 * MIB / 4, MIB / 4));
+    file.sync_data().unwrap();
+    assert_eq!(directory.device_writes(), [MIB / 4, 3 * MIB / 4]);
+}
+
+#[test]
 fn a_step_takes_the_largest_files_first_and_closed_files_leave_the_backlog() {
     let directory = Directory::new();
     let files = [10, MIB / 2, 3 * MIB / 4].map(|bytes| directory.write(&format!("{bytes}.log"), bytes));

@@ -186,6 +186,13 @@ impl File for GuardedFile {
         }
     }
 
+    fn write_out(&self, range: Range<u64>, wait: bool) -> io::Result<()> {
+        NoDiskCalls::check();
+        self.records
+            .as_ref()
+            .map_or(Ok(()), |records| records.send(range, wait))
+    }
+
     fn assume_unwritten(&self, range: Range<u64>) {
         if let Some(records) = &self.records {
             records.on_written(range);

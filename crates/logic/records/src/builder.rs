@@ -249,7 +249,8 @@ impl BatchBuilder {
         put_headers: impl FnOnce(&mut Vec<u8>) -> bool,
     ) {
         let base = *self.base_timestamp.get_or_insert(timestamp);
-        let mut body = Vec::new();
+        // The rest is for the numbers, and for a few small headers.
+        let mut body = Vec::with_capacity(key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len) + 64);
         body.push(0);
         put_varlong(&mut body, timestamp.0.wrapping_sub(base.0));
         put_varint(&mut body, offset_delta);
@@ -291,6 +292,9 @@ impl BatchBuilder {
         I: Iterator<Item = Result<Record, BatchError>>,
     {
         let (builder, compression, mut dropped_bytes) = (self.clone(), self.compression, 0);
+        if compression == Compression::None {
+            self.payload.reserve(self.header.size_bytes());
+        }
         for record in records() {
             self.retain(&record?);
             if compression != Compression::None && self.payload.len() > HELD_BYTES {

@@ -186,7 +186,9 @@ impl SegmentScan {
         let buffered_end = self.buffer_position + self.buffer.len() as u64;
         if position < self.buffer_position || position + wanted as u64 > buffered_end {
             let left = usize::try_from(self.end.saturating_sub(position)).unwrap_or(usize::MAX);
-            self.buffer.resize(wanted.max(self.chunk).min(left), 0);
+            // With the next header, a run of large batches is read once.
+            let length = wanted.saturating_add(BATCH_HEADER_BYTES).max(self.chunk);
+            self.buffer.resize(length.min(left), 0);
             let read = self
                 .file
                 .as_ref()

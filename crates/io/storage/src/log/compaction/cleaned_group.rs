@@ -13,11 +13,13 @@
 //! SWAP-2: `.txnindex` can't be rebuilt from one segment. So the new `.txnindex` and the checksums are synced in step 1,
 //! and after a crash they are installed together with the `.swap` file.
 
+use std::io;
 use std::path::PathBuf;
 
 use types::{Offset, TimestampMs};
 
 use crate::atomic_file::ignore_not_found;
+use crate::directory_health::RESUME_BYTES;
 use crate::file_names::{CHECKSUMS, INDEX, LOG, LOG_SWAP, SEGMENT_FILES, TIME_INDEX, TXN_INDEX, parse_segment_file};
 use crate::file_system::OpenMode;
 use crate::log::LogWriter;
@@ -68,6 +70,18 @@ impl CleanedGroup {
     /// Removes the compacted segment's files. Files that can't be removed now are removed at the next start.
     pub fn abandon(self) {
         Self::remove_files(&self.files, self.closed.base_offset);
+    }
+
+    /// Checks that the disk has room for the compacted segment beside the old ones, and for new records (CLEAN-5).
+    pub(super) fn check_room(files: &LogFiles, group_bytes: u64) -> Result<(), LogError> {
+        let needed = group_bytes.saturating_add(RESUME_BYTES);
+        let directory = files.directory();
+        let free = files.fs().free_bytes(directory).during("stat", directory)?;
+        if free < needed {
+            let reason = format!("compaction needs {needed} bytes, {free} are free");
+            return Err(io::Error::new(io::ErrorKind::StorageFull, reason)).during("write", directory);
+        }
+        Ok(())
     }
 
     pub(crate) fn remove_files(files: &LogFiles, base_offset: Offset) {

@@ -19,7 +19,7 @@
 
 use std::collections::HashMap;
 use std::hash::RandomState;
-use std::io;
+use std::ops::Range;
 
 use partition::compaction::{Compacted, CompactionPass};
 use partition::erasure::Eraser;
@@ -27,7 +27,6 @@ use partition::transaction_compaction::TransactionCompaction;
 use records::{Batch, Decoders};
 use types::{Offset, ProducerId, TimestampMs};
 
-use crate::directory_health::RESUME_BYTES;
 use crate::file_names::{CHECKSUMS, TXN_INDEX};
 use crate::file_system::OpenMode;
 use crate::log::EpochEntry;
@@ -46,9 +45,9 @@ use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_t
 
 /// Size of one write to the compacted segment.
 const WRITE_BYTES: usize = 256 << 10;
-/// The compacted segment is synced each time this many bytes have been written. One sync of a whole segment could take
-/// so long that the disk seems to hang.
-const SYNC_BYTES: u64 = 8 << 20;
+/// The disk writes this many bytes of the compacted segment while the pass makes the next ones. One sync of a whole
+/// segment could take so long that the disk seems to hang.
+const SEND_BYTES: u64 = 8 << 20;
 
 /// One compaction pass over a log. See the module for its invariants.
 #[derive(Debug)]
@@ -115,7 +114,8 @@ pub(crate) struct Writing {
     /// The bytes of the group's batches that aren't compacted yet.
     unread_bytes: u64,
     unwritten: Vec<u8>,
-    unsynced: u64,
+    /// The bytes that were last sent to the disk.
+    sent: Range<u64>,
     changed: bool,
     /// Whether the old segments have abort markers.
     had_aborted: bool,
@@ -273,7 +273,7 @@ impl Cleaning {
         let count = self.group();
         let group = self.segments.iter().skip(self.done).take(count);
         let unread_bytes = group.map(|segment| segment.size_bytes).sum();
-        self.check_room(unread_bytes)?;
+        CleanedGroup::check_room(&self.files, unread_bytes)?;
         Ok(Box::new(Writing {
             count,
             at: 0,
@@ -281,24 +281,12 @@ impl Cleaning {
             output: ActiveSegment::create_cleaned(&self.files, first.base_offset, first.created)?,
             unread_bytes,
             unwritten: Vec::new(),
-            unsynced: 0,
+            sent: 0..0,
             changed: false,
             had_aborted: false,
             removes_markers: false,
             removal_horizon: Offset::ZERO,
         }))
-    }
-
-    /// Checks that the disk has room for the compacted segment beside the old ones, and for new records (CLEAN-5).
-    fn check_room(&self, group_bytes: u64) -> Result<(), LogError> {
-        let needed = group_bytes.saturating_add(RESUME_BYTES);
-        let directory = self.files.directory();
-        let free = self.files.fs().free_bytes(directory).during("stat", directory)?;
-        if free < needed {
-            let reason = format!("compaction needs {needed} bytes, {free} are free");
-            return Err(io::Error::new(io::ErrorKind::StorageFull, reason)).during("write", directory);
-        }
-        Ok(())
     }
 
     /// Runs one step of the second stage of compaction, which rewrites each group of neighbouring segments into one.
@@ -420,10 +408,13 @@ impl Cleaning {
         let at = output.size_bytes.saturating_sub(writing.unwritten.len() as u64);
         let file = output.file(self.files.fs())?;
         file.write_all_at(&writing.unwritten, at).during("write", path)?;
-        writing.unsynced += writing.unwritten.len() as u64;
-        if writing.unsynced >= SYNC_BYTES {
-            file.sync_data().during("sync", path)?;
-            writing.unsynced = 0;
+        let (sent, next) = (writing.sent.clone(), writing.sent.end..output.size_bytes);
+        if next.end - next.start >= SEND_BYTES {
+            if !sent.is_empty() {
+                file.write_out(sent, true).during("sync", path)?;
+            }
+            file.write_out(next.clone(), false).during("sync", path)?;
+            writing.sent = next;
         }
         writing.unwritten.clear();
         Ok(())
