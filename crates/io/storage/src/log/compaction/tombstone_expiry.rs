@@ -4,6 +4,9 @@
 //!
 //! EXPIRY-1: the file `klamm.expiry` has that time before the log counts as compacted, so that a restart needs no scan. A log
 //! without a readable file gets one pass, which writes it.
+//!
+//! EXPIRY-2: after a rollback, the last release compacts without updating the file. So the file also has the end of its
+//! pass, and doesn't count in a log that is compacted further.
 
 use types::{Offset, TimestampMs};
 
@@ -34,7 +37,11 @@ impl LogWriter<'_> {
     pub fn load_tombstone_expiry(&mut self, now: TimestampMs) -> Result<(), LogError> {
         let path = self.directory().join(TOMBSTONE_EXPIRY);
         let text = self.unlocked(|files| read_text_leniently(files.fs(), &path));
-        let stored = text.during("read", &path)?.as_deref().and_then(decode);
+        let stored = text.during("read", &path)?.and_then(|text| {
+            let (time, end) = text.split_once("\n\n")?;
+            decode(end).filter(|end| *end >= self.first_dirty_offset())?;
+            decode(&format!("{time}\n"))
+        });
         let lag = self.config.compaction_deadline_ms().unwrap_or(0);
         self.cleaner.expiry = Some(stored.map_or(now.plus_ms(-lag), |time| TimestampMs(time.0)));
         Ok(())
@@ -45,9 +52,12 @@ impl LogWriter<'_> {
     /// # Errors
     /// `Storage` if the file can't be written.
     pub fn store_tombstone_expiry(&mut self, cleaning: &Cleaning) -> Result<(), LogError> {
-        let expiry = cleaning.expiry;
-        if self.is_cleaned_by(cleaning) && self.cleaner.expiry != Some(expiry) {
-            let (path, text) = (self.directory().join(TOMBSTONE_EXPIRY), encode(Offset(expiry.0)));
+        let (expiry, end) = (cleaning.expiry, cleaning.pass.end);
+        // Only a log with a deadline reads the file.
+        let is_further = end > self.first_dirty_offset() && self.config.compaction_deadline_ms().is_some();
+        if self.is_cleaned_by(cleaning) && (self.cleaner.expiry != Some(expiry) || is_further) {
+            let path = self.directory().join(TOMBSTONE_EXPIRY);
+            let text = format!("{}\n{}", encode(Offset(expiry.0)), encode(end));
             self.unlocked(|files| write_file_atomically(files.fs(), &path, text.as_bytes()))
                 .during("write", &path)?;
             self.cleaner.expiry = Some(expiry);

@@ -231,6 +231,36 @@ fn a_quiet_log_loses_old_values_and_then_tombstones_by_their_deadlines_and_then_
 }
 
 #[test]
+fn a_tombstone_that_the_last_release_has_compacted_gets_its_deadline_too() {
+    let (disk, mut config) = (MemoryFileSystem::new(), config());
+    config.compaction.as_mut().unwrap().max_lag_ms = 5_000;
+    let reopen = |log: Log| {
+        let end = log.log_end_offset();
+        drop(log);
+        let mut log = open(&disk, &config, unclean(end));
+        log.set_first_dirty_offset(end);
+        log
+    };
+    let mut log = open(&disk, &config, unclean(Offset(0)));
+    for after_ms in [10_000, 20_000] {
+        append(&mut log, 1, &[(1, Some(1))]).unwrap();
+        assert_eq!(tend(&mut log, NOW.plus_ms(after_ms)), 1);
+    }
+    let mut log = reopen(log);
+    assert_eq!(tend(&mut log, NOW.plus_ms(30_000)), 0);
+
+    // This pass doesn't store the expiry.
+    append(&mut log, 1, &[(1, None)]).unwrap();
+    log.writer().roll(NOW).unwrap();
+    log.flush_now().unwrap();
+    compact(&mut log);
+    let mut log = reopen(log);
+    assert_eq!(count(&read_all(&log, Offset(0), 500)), 1);
+    let passes = [40_000, 40_001].map(|after_ms| tend(&mut log, NOW.plus_ms(after_ms)));
+    assert_eq!((passes, count(&read_all(&log, Offset(0), 500))), ([0, 1], 0));
+}
+
+#[test]
 fn a_pass_ends_where_its_memory_has_no_room_for_more_keys() {
     let disk = MemoryFileSystem::new();
     let mut log = open(&disk, &config(), unclean(Offset(0)));
