@@ -9,6 +9,7 @@ use types::{LeaderEpoch, LogPosition, Offset};
 
 use super::cleaning_fixture::{append, count};
 use super::fixture::{DIRECTORY, NOW, open, read_all, small_segments, unclean};
+use super::healing::{flip, heal};
 use super::transactions::{consume, mixed, write};
 use crate::testing::MemoryFileSystem;
 use crate::{FileSystem, Log};
@@ -132,6 +133,32 @@ fn a_copy_of_an_old_batch_ends_the_mark_and_a_new_batch_does_not() {
     assert!(follower.has_erased(eraser.id, eraser.end));
     erase(&mut follower, &Eraser { id: 8, ..eraser });
     assert_eq!(offsets_of_key(&follower), [112]);
+}
+
+#[test]
+fn a_repair_from_a_replica_that_has_not_erased_ends_the_mark_and_the_search() {
+    for is_finished in [true, false] {
+        let (disk, other) = (MemoryFileSystem::new(), filled(&MemoryFileSystem::new()));
+        let (mut log, eraser) = (filled(&disk), eraser(&other));
+        let (_, next) = log
+            .erase_unshared(&eraser, Offset(0), if is_finished { u64::MAX } else { 1 }, NOW)
+            .unwrap();
+        assert_eq!(next.is_none(), is_finished);
+        log.flush_now().unwrap();
+        log.release_idle();
+        flip(&disk, &log, 1, (62, 0));
+        heal(&mut log, Some(&other));
+        assert_eq!(offsets_of_key(&log).first(), Some(&2));
+        assert_eq!(log.next_search(&eraser).unwrap().segment(), Offset(0));
+
+        drop(log);
+        disk.power_cut(0);
+        let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
+        assert_eq!(log.applied_erasure(), None);
+        erase(&mut log, &eraser);
+        assert_eq!(offsets_of_key(&log), [0_i64; 0]);
+        assert_eq!(count(&read_all(&log, Offset(0), 500)), 120 - 21);
+    }
 }
 
 #[test]
