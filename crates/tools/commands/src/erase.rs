@@ -63,13 +63,23 @@ impl EraseArgs {
     pub async fn run(self) -> Result<()> {
         let keys = self.keys()?;
         let mut brokers = Brokers::reach(&self.connection).await?;
-        let topics = match &self.topic {
+        let (topics, has_hidden) = match &self.topic {
             Some(topic) if !self.status && !self.forget => return self.erase(&mut brokers, topic, keys).await,
-            Some(topic) => vec![topic.clone()],
-            None => erased_topics(&mut brokers).await?,
+            Some(topic) => (vec![topic.clone()], false),
+            None => {
+                let list = erased_topics(&mut brokers).await?;
+                (list.topics, list.has_hidden_topics)
+            }
         };
         if self.status {
-            return self.show_status(&mut brokers, topics).await;
+            if !topics.is_empty() || !has_hidden {
+                self.show_status(&mut brokers, topics).await?;
+            }
+            ensure!(
+                !has_hidden,
+                "topics that you may not describe have requests: name a topic to check only that one"
+            );
+            return Ok(());
         }
         let mut forgotten = 0;
         for topic in &topics {

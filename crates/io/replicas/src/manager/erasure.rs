@@ -41,8 +41,17 @@ pub(super) struct Erasing {
     pub(super) set_aside: BTreeMap<PathBuf, u64>,
     /// By data directory.
     pub(super) failures: BTreeMap<usize, BTreeMap<ErasedLog, Failure>>,
-    /// By data directory: the journal's files from before the last erased log.
-    pub(super) journals: BTreeMap<usize, storage::Erasure>,
+    /// By data directory.
+    pub(super) journals: BTreeMap<usize, ErasedJournal>,
+}
+
+/// A journal may also have records of logs that have left its directory, so each request erases it.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ErasedJournal {
+    /// The id of the newest request at that time.
+    pub(super) request: u64,
+    /// The files from before that request, and from before the last erased log.
+    pub(super) files: storage::Erasure,
 }
 
 #[derive(Debug)]
@@ -88,6 +97,9 @@ pub(super) fn start(replicas: &Arc<ReplicaManager>) {
 
 impl ReplicaManager {
     async fn erase_in(self: &Arc<Self>, directory: usize) {
+        let image = self.shared.image.load_full();
+        let request = image.erasures().requests().next_back().map_or(0, |it| it.id);
+        drop(image);
         let due = self.due_logs(directory);
         // Meanwhile no status may see an erased log beside the journal's earlier state.
         let earlier = self.erasing.lock().journals.get(&directory).copied();
@@ -104,8 +116,11 @@ impl ReplicaManager {
             self.note_attempt(directory, &log, erased);
         }
         // It is also erased after a start, because the last process may have ended before that.
-        let erase = || Some(self.logs.journal(directory).ok()?.erase());
-        if let Some(erasure) = earlier.filter(|_| !has_erased).or_else(erase) {
+        let erase = || {
+            let files = self.logs.journal(directory).ok()?.erase();
+            Some(ErasedJournal { request, files })
+        };
+        if let Some(erasure) = earlier.filter(|it| !has_erased && it.request >= request).or_else(erase) {
             self.erasing.lock().journals.insert(directory, erasure);
         }
     }

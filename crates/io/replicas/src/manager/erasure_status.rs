@@ -48,11 +48,13 @@ impl ReplicaManager {
         let mut places = Places::default();
         self.check_replicas(reader, image, &topics, &mut places);
         self.check_set_aside(image, name, &topics, &mut places);
+        check_rescued(image, name, &mut places);
+        let newest = erasures.requests_for(name).next_back().map_or(0, |it| it.id);
         for directory in 0..self.logs.directory_count() {
             let logs = places.logs.iter().filter(|(at, _)| *at == directory);
             let (logs, name) = (Vec::from_iter(logs.map(|(_, path)| path.clone())), name.to_owned());
             let replicas = Arc::clone(self);
-            let job = move || replicas.check_directory(directory, &name, logs);
+            let job = move || replicas.check_directory(directory, &name, newest, logs);
             let is_usable = !self.logs.health(directory).is_offline() && !self.logs.health(directory).is_stalled();
             let checked = match is_usable {
                 true => self.unless_offline(directory, self.pool_of(directory).run(job)).await,
@@ -101,10 +103,13 @@ impl ReplicaManager {
 
     fn check_set_aside(&self, image: &MetadataImage, name: &str, topics: &BTreeSet<TopicId>, places: &mut Places) {
         const PLACE: &str = "kept and set-aside logs";
-        let is_covered = |note: &storage::SetAsideNote| note.topic_id.is_some_and(|id| topics.contains(&id));
+        let missed = image.erasures().missed(name);
+        let is_missed = |note: &storage::SetAsideNote| note.topic_id.is_some_and(|id| missed.contains(&id));
+        let is_covered =
+            |note: &storage::SetAsideNote| note.topic_id.is_some_and(|id| topics.contains(&id)) && !is_missed(note);
         let is_known = |id| image.topic_by_id(id).is_some() || image.kept_topic(id).is_some();
         let is_foreign = |note: &storage::SetAsideNote| {
-            note.partition.topic.as_str() == name && !note.topic_id.is_some_and(is_known)
+            (note.partition.topic.as_str() == name || is_missed(note)) && !note.topic_id.is_some_and(is_known)
         };
         for (directory, log) in self.logs.set_aside_that(|_, note| is_covered(note) || is_foreign(note)) {
             let path = log.path.display().to_string();
@@ -134,11 +139,17 @@ impl ReplicaManager {
     }
 
     /// The journal, and the files that no log reads. Blocks on the disk.
-    fn check_directory(&self, at: usize, topic: &str, mut logs: Vec<PathBuf>) -> Result<Places, LogManagerError> {
+    fn check_directory(
+        &self,
+        at: usize,
+        topic: &str,
+        newest: u64,
+        mut logs: Vec<PathBuf>,
+    ) -> Result<Places, LogManagerError> {
         let (directory, mut places) = (self.logs.open_directory(at)?, Places::default());
         let ticket = self.erasing.lock().journals.get(&at).copied();
         let journal = self.logs.journal(at)?;
-        if ticket.is_some_and(|ticket| journal.has_erased(ticket)) {
+        if ticket.is_some_and(|it| it.request >= newest && journal.has_erased(it.files)) {
             places.add("journal", ErasureState::Erased, "");
         } else {
             places.add("journal", ErasureState::Pending, "its old files go within a minute");
@@ -155,6 +166,17 @@ impl ReplicaManager {
             }
         }
         Ok(places)
+    }
+}
+
+fn check_rescued(image: &MetadataImage, name: &str, places: &mut Places) {
+    for id in image.erasures().missed(name) {
+        let existing = image.topic_by_id(id).map(|topic| topic.name.as_str());
+        let kept = image.kept_topic(id).filter(|it| !it.is_undeleted);
+        if let Some(topic) = existing.or(kept.map(|it| it.name.as_str())) {
+            let detail = format!("{topic} has the logs of another topic {name}: erase the same keys in {topic}");
+            places.add("rescued topics", ErasureState::Unchecked, detail);
+        }
     }
 }
 

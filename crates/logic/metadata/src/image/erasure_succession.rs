@@ -2,8 +2,11 @@
 //!
 //! ERASE-4: the returning logs may be shorter than those that the request has seen, and their leader epochs may begin
 //! lower. So each scope is cut at the first new leader epoch of its partition, which keeps ERASE-1.
+//!
+//! ERASE-6: a rescued log may be from another topic of the request's name. Its records may be later ones, so the request
+//! doesn't cover them. Its scope is *missed* instead, and the status names the topic.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use types::{LeaderEpoch, LogPosition, Offset, TopicId, TopicIdPartition};
 
@@ -15,19 +18,21 @@ use crate::record::uuid_bytes;
 
 impl MetadataImage {
     /// The scopes of a `topic` that continues the `former` ones. `created` has its partitions. One with a known origin
-    /// gets only the scopes of that topic, because another topic's ends would also cover its later records.
+    /// gets only the scopes of that topic, because another topic's ends would also cover its later records. The
+    /// `missed` requests didn't cover all of its logs.
     pub(crate) fn inherited_erasures(
         &self,
         topic: TopicId,
         former: &[TopicId],
         created: &[MetadataRecord],
+        missed: &[u64],
         origin_of: impl Fn(usize) -> Option<TopicId>,
     ) -> Vec<MetadataRecord> {
         let epochs = created.iter().filter_map(|record| match &record.record {
             Some(Record::Partition(partition)) => Some(LeaderEpoch(partition.leader_epoch)),
             _ => None,
         });
-        self.cut_scopes(topic, former, &Vec::from_iter(epochs), origin_of)
+        self.cut_scopes(topic, former, &Vec::from_iter(epochs), missed, origin_of)
     }
 
     /// The requests of this lost cluster for the restored one, whose leader epochs are higher by `epoch_gap`.
@@ -44,7 +49,7 @@ impl MetadataImage {
         for topic in self.erasures.topics().filter_map(|id| self.topic_by_id(id)) {
             let epochs = topic.partitions.iter();
             let epochs = Vec::from_iter(epochs.map(|it| LeaderEpoch(it.leader_epoch.0.saturating_add(epoch_gap))));
-            records.extend(self.cut_scopes(topic.id, &[topic.id], &epochs, |_| None));
+            records.extend(self.cut_scopes(topic.id, &[topic.id], &epochs, &[], |_| None));
         }
         records
     }
@@ -54,12 +59,16 @@ impl MetadataImage {
         topic: TopicId,
         former: &[TopicId],
         first_epochs: &[LeaderEpoch],
+        missed: &[u64],
         origin_of: impl Fn(usize) -> Option<TopicId>,
     ) -> Vec<MetadataRecord> {
         let scopes = former.iter().flat_map(|id| self.erasures.scopes_of(*id));
-        let requests = BTreeSet::from_iter(scopes.map(|scope| scope.erasure_id));
+        let mut requests = BTreeMap::from_iter(missed.iter().map(|id| (*id, true)));
+        for scope in scopes {
+            *requests.entry(scope.erasure_id).or_default() |= scope.is_missed;
+        }
         let origins = Vec::from_iter((0..first_epochs.len()).map(origin_of));
-        let cut = |erasure_id: u64| {
+        let cut = |(erasure_id, is_missed): (u64, bool)| {
             let mut ends = Vec::from_iter(first_epochs.iter().enumerate().map(|(index, &epoch)| {
                 let sources = former.iter().filter(|id| origins[index].is_none_or(|it| it == **id));
                 let end = sources.filter_map(|id| self.erasures.scope(*id, erasure_id)?.end(index));
@@ -73,6 +82,7 @@ impl MetadataImage {
                 topic_id: uuid_bytes(topic.0),
                 ends: ends.collect(),
                 is_whole: false,
+                is_missed,
             })
         };
         requests.into_iter().map(cut).collect()
@@ -113,7 +123,7 @@ impl MetadataImage {
                         erasure_id: id,
                         topic_id: uuid_bytes(topic.id.0),
                         ends,
-                        is_whole: false,
+                        ..ErasureScope::default()
                     }));
                 }
             }

@@ -8,6 +8,7 @@
 //! - ERASE-2: the metadata has no key, only a digest that is salted with the cluster id.
 //! - ERASE-3: a request stays until the operator forgets it, because a disk or a restore point may bring its records back.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -163,6 +164,36 @@ impl Erasures {
             .any(|scope| self.requests.get(&scope.erasure_id).is_some_and(|it| it.topic == name))
     }
 
+    /// The rescued topics that still need their own request for the keys of this name (ERASE-6).
+    #[must_use]
+    pub fn missed(&self, name: &str) -> BTreeSet<TopicId> {
+        let is_named = |id: &u64| self.requests.get(id).is_some_and(|it| it.topic == name);
+        let scopes = self.scopes.iter().filter(|((_, id), it)| it.is_missed && is_named(id));
+        scopes.map(|((topic, _), _)| *topic).collect()
+    }
+
+    /// The missed scopes of a topic that a new request makes up for.
+    pub(crate) fn made_up(&self, topic: TopicId, new: &Erasure) -> Vec<MetadataRecord> {
+        let mut missed = Vec::from_iter(self.scopes_of(topic).filter(|it| it.is_missed).cloned());
+        let new = BTreeSet::from_iter(new.keys().filter(|_| !missed.is_empty()));
+        missed.retain(|scope| {
+            let covers =
+                |it: &Erasure| it.id > scope.erasure_id && self.scope(topic, it.id).is_some_and(|it| !it.is_missed);
+            let mut keys = self
+                .requests
+                .get(&scope.erasure_id)
+                .into_iter()
+                .flat_map(|it| it.keys());
+            keys.all(|digest| new.contains(&digest) || self.with_key(digest).any(covers))
+        });
+        let is_missed = false;
+        Vec::from_iter(
+            missed
+                .into_iter()
+                .map(|scope| ErasureScope { is_missed, ..scope }.into()),
+        )
+    }
+
     /// `None` if no request covers records of the partition.
     #[must_use]
     pub fn reach(&self, id: TopicIdPartition) -> Option<ErasureReach> {
@@ -201,7 +232,7 @@ impl Erasures {
         self.last_id.saturating_add(1)
     }
 
-    pub(super) fn scope(&self, topic: TopicId, id: u64) -> Option<&ErasureScope> {
+    pub(crate) fn scope(&self, topic: TopicId, id: u64) -> Option<&ErasureScope> {
         self.scopes.get(&(topic, id)).map(|scope| &**scope)
     }
 

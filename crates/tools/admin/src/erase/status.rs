@@ -96,9 +96,9 @@ impl Places {
     }
 }
 
-/// The topics that have requests, as far as the user may describe them.
-pub async fn erased_topics(brokers: &mut Brokers) -> Result<Vec<String>> {
-    Ok(describe_topic(brokers, "").await?.topics)
+/// Lists the topics that have requests, as far as the user may describe them.
+pub async fn erased_topics(brokers: &mut Brokers) -> Result<ErasureDescription> {
+    describe_topic(brokers, "").await
 }
 
 async fn describe_topic(brokers: &mut Brokers, topic: &str) -> Result<ErasureDescription> {
@@ -127,6 +127,8 @@ pub async fn erasure_status(brokers: &mut Brokers, topic: &str) -> Result<Erasur
                 true => None,
                 false => share_offsets(brokers, &copy.group).await.ok(),
             };
+            // A deleted topic has no offsets any more, and neither has a deleted group.
+            let offsets = offsets.filter(|offsets| !offsets.is_empty() && description.kept_topics == 0);
             if offsets.is_some_and(|offsets| offsets.keys().all(|(name, _)| name != topic)) {
                 continue;
             }

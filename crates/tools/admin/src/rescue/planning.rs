@@ -255,6 +255,7 @@ impl RescueOptions {
         }
         let request = RescueTopicRequest {
             name: name.to_owned(),
+            source: source.to_owned(),
             configs,
             replace,
             ..RescueTopicRequest::default()

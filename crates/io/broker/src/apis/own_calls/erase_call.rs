@@ -278,8 +278,10 @@ async fn describe(
     let (erasures, topic) = (image.erasures(), image.topic(name));
     if name.is_empty() {
         let mut names = BTreeSet::from_iter(erasures.requests().map(|request| &request.topic));
+        let count = names.len();
         names.retain(|name| access.may_see(Operation::Describe, Resource::topic(name)));
         return ErasureDescription {
+            has_hidden_topics: names.len() < count,
             topics: names.into_iter().cloned().collect(),
             ..ErasureDescription::default()
         };
@@ -345,7 +347,7 @@ fn letter_copies(access: &RequestAccess<'_>, image: &MetadataImage, name: &str) 
 
 #[cfg(test)]
 mod tests {
-    use metadata::proto::{ClusterLevel, EraseRequest, ErasureChange};
+    use metadata::proto::{ClusterLevel, EraseRequest, ErasureChange, ErasureScope};
     use replicas::testing::topic_id_of;
 
     use super::*;
@@ -391,5 +393,72 @@ mod tests {
         };
         let stored = ask(&lone, &Call::Store(request), &["ann"]).await;
         assert_eq!((stored.error_message.as_str(), stored.id), ("", 1));
+    }
+
+    async fn states(lone: &LoneBroker, name: &str) -> Vec<ErasureState> {
+        let places = ask(lone, &Call::Check(true), &[]).await.places;
+        Vec::from_iter(places.iter().filter(|it| it.name == name).map(ErasurePlace::state))
+    }
+
+    /// The request has no scope, as on a broker that the topic's logs have left.
+    async fn store(lone: &LoneBroker, id: u64) {
+        let topic = "a".to_owned();
+        lone.replay(ClusterLevel { level: 6 }.into()).await;
+        lone.replay(
+            Erasure {
+                id,
+                topic,
+                ..Erasure::default()
+            }
+            .into(),
+        )
+        .await;
+    }
+
+    #[tokio::test]
+    async fn the_list_of_topics_says_that_it_hides_one() {
+        let lone = LoneBroker::secured(&["a"]).await;
+        store(&lone, 1).await;
+        let call = Some(Call::Describe(true));
+        let request = EraseCall {
+            call,
+            ..EraseCall::default()
+        }
+        .request();
+        for expected in [(0, true), (1, false)] {
+            let reply = EraseCall::reply_in(&lone.ask(1, &request).await).unwrap().unwrap();
+            let list = reply.description.unwrap();
+            assert_eq!((list.topics.len(), list.has_hidden_topics), expected);
+            lone.allow(Operation::Describe, Resource::topic("a")).await;
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_request_waits_for_the_journal() {
+        let lone = LoneBroker::secured(&["a"]).await;
+        lone.allow(Operation::Describe, Resource::topic("a")).await;
+        for id in 1..=2 {
+            store(&lone, id).await;
+            assert_eq!(states(&lone, "journal").await, [ErasureState::Pending]);
+            sleep(Duration::from_secs(60)).await;
+            assert_eq!(states(&lone, "journal").await, [ErasureState::Erased]);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_status_names_a_rescued_topic_that_a_request_has_missed() {
+        let lone = LoneBroker::secured(&["a", "b"]).await;
+        lone.allow(Operation::Describe, Resource::topic("a")).await;
+        store(&lone, 1).await;
+        for (is_missed, expected) in [(true, &[ErasureState::Unchecked][..]), (false, &[])] {
+            let scope = ErasureScope {
+                erasure_id: 1,
+                topic_id: uuid_bytes(topic_id_of("b").0),
+                is_missed,
+                ..ErasureScope::default()
+            };
+            lone.replay(scope.into()).await;
+            assert_eq!(states(&lone, "rescued topics").await, expected);
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! ERASE-1 to ERASE-4.
+//! ERASE-1 to ERASE-4, and ERASE-6.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -217,6 +217,50 @@ fn a_rescue_from_two_topics_keeps_the_records_of_the_later_one() {
     let rescued = cluster.image.topic("t").unwrap().partitions_with_ids();
     let covered = Vec::from_iter(rescued.map(|(id, _)| cluster.covers(id, 0, 3)));
     assert_eq!(covered, [false, true, true]);
+}
+
+#[test]
+fn a_rescue_of_another_topics_log_is_missed_until_all_keys_are_erased_there() {
+    let (mut cluster, own, _) = with_topic();
+    let ask = |cluster: &mut Cluster, name: &str, keys: &[&'static [u8]]| {
+        let keys = Vec::from_iter(keys.iter().copied().map(Bytes::from_static));
+        let digests = cluster.image.key_hasher().digests(&keys);
+        let asked = request(&cluster.image, name, 10);
+        assert_eq!(cluster.erase(EraseRequest { digests, ..asked }), ErrorCode::None);
+        Vec::from_iter(cluster.image.erasures().missed("t"))
+    };
+    ask(&mut cluster, "t", &[KEY, b"bob"]);
+    let partition = |origin| RescuedPartition {
+        holders: vec![2],
+        origin,
+        ..RescuedPartition::default()
+    };
+    for (name, id, origin) in [("own", 7, uuid_bytes(own.topic_id.0)), ("other", 8, vec![9; 16].into())] {
+        let answer = cluster.request(Request::RescueTopic(RescueTopicRequest {
+            name: name.to_owned(),
+            source: "t".to_owned(),
+            topic_id: vec![id; 16].into(),
+            predecessors: vec![origin.clone()],
+            partitions: vec![partition(origin)],
+            ..RescueTopicRequest::default()
+        }));
+        assert_eq!(answer.error_message, "");
+    }
+    let other = cluster.first_of("other");
+    assert!(cluster.covers(cluster.first_of("own"), 0, 3) && !cluster.covers(other, 0, 3));
+    assert_eq!(ask(&mut cluster, "t", &[KEY, b"bob"]), [other.topic_id]);
+
+    let kept = cluster.delete("other").unwrap();
+    let answer = cluster.request(Request::UndeleteTopic(UndeleteTopicRequest {
+        topic_id: kept.topic_id,
+        name: "back".to_owned(),
+        partitions: vec![partition(Bytes::new())],
+        ..UndeleteTopicRequest::default()
+    }));
+    assert_eq!(answer.error_message, "");
+    let back = cluster.first_of("back").topic_id;
+    assert!(ask(&mut cluster, "back", &[KEY]).contains(&back));
+    assert_eq!(ask(&mut cluster, "back", &[b"bob"]), []);
 }
 
 #[test]

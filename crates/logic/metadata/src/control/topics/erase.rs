@@ -56,21 +56,22 @@ pub(in crate::control) fn erase(
         let message = "the topic was deleted or created meanwhile";
         return Err(ApiError::new(ErrorCode::UnknownTopicId, message));
     }
-    let mut records = vec![MetadataRecord::from(Erasure {
+    let erasure = Erasure {
         id,
         topic: request.topic.clone(),
         time_ms: now.0,
         digests: request.digests.clone(),
         keeps_tombstones: request.keeps_tombstones,
         settled_ms: 0,
-    })];
+    };
+    let mut records = vec![MetadataRecord::from(erasure.clone())];
     if let Some(topic) = topic {
         check_ends(image, topic, request)?;
         records.push(MetadataRecord::from(ErasureScope {
             erasure_id: id,
             topic_id: request.topic_id.clone(),
             ends: request.ends.clone(),
-            is_whole: false,
+            ..ErasureScope::default()
         }));
     }
     let kept = image.kept_topics().filter(|it| it.name == name && !it.is_undeleted);
@@ -78,12 +79,14 @@ pub(in crate::control) fn erase(
     let named = Vec::from_iter(former.iter().copied().chain(topic.map(|topic| topic.id)));
     former.extend(named.iter().flat_map(|id| image.predecessors(*id)));
     former.retain(|id| image.topic_by_id(*id).is_none());
+    let covered = former.iter().copied().chain(topic.map(|topic| topic.id));
+    records.extend(covered.flat_map(|id| image.erasures().made_up(id, &erasure)));
     records.extend(former.into_iter().map(|topic| {
         MetadataRecord::from(ErasureScope {
             erasure_id: id,
             topic_id: uuid_bytes(topic.0),
-            ends: Vec::new(),
             is_whole: true,
+            ..ErasureScope::default()
         })
     }));
     check_room(image, records.iter().map(MetadataRecord::encoded_len).sum())?;

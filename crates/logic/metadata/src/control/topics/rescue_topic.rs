@@ -6,6 +6,8 @@
 //! RESCUE-4: a rescue with `--replace` takes two changes, because the replaced topic's logs compete with the others. In between,
 //! the metadata keeps that topic's settings, groups keep their offsets, and no client creates the topic by using it.
 
+use std::collections::BTreeSet;
+
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition, TopicName};
 
 use super::assignment::{check_replicas, partition_records};
@@ -212,7 +214,29 @@ fn add_origin(
             || image.erasures().topics().any(|it| it == origin);
         is_known.then_some(origin)
     };
-    let erasures = image.inherited_erasures(id, &former, records, origin_of);
+    // A topic that a request of its name doesn't cover is a later one, if the cluster still has it (ERASE-6).
+    let is_accounted = |origin: TopicId, request: u64| {
+        image.erasures().scope(origin, request).is_some()
+            || image.topic_by_id(origin).is_some()
+            || image.kept_topic(origin).is_some()
+            || replaced.is_some_and(|it| it.topic_id == uuid_bytes(origin.0))
+    };
+    let held = request
+        .partitions
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| !it.holders.is_empty());
+    let origins = BTreeSet::from_iter(held.map(|(index, _)| origin_of(index)));
+    let source = Some(&request.source)
+        .filter(|it| !it.is_empty())
+        .unwrap_or(&request.name);
+    let mut missed = Vec::from_iter(image.erasures().requests_for(source).map(|it| it.id));
+    missed.retain(|id| {
+        origins
+            .iter()
+            .any(|it| it.is_none_or(|origin| !is_accounted(origin, *id)))
+    });
+    let erasures = image.inherited_erasures(id, &former, records, &missed, origin_of);
     records.extend(erasures);
     // A topic that goes on beside the rescued one has no successor.
     former.retain(|id| {

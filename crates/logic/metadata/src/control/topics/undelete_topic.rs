@@ -77,7 +77,7 @@ pub(in crate::control) fn undelete_topic(
             .into(),
         );
     }
-    let erasures = image.inherited_erasures(kept.successor(), &[kept.id()], &records, |_| None);
+    let erasures = image.inherited_erasures(kept.successor(), &[kept.id()], &records, &[], |_| None);
     records.extend(erasures);
     records.extend(kept.marks.iter().map(|mark| {
         MetadataRecord::from(TierMark {
