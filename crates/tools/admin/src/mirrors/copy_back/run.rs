@@ -248,7 +248,8 @@ impl CopiedBack {
                 self.findings.push(Finding::unchecked(
                     subject(&way.place),
                     format!("{} of the source's keys are missing here, and nothing proves their deletion", way.unproven_keys),
-                    "they stay on the source. A proof needs a compacted topic here, DescribeConfigs on it, and a log start that isn't above the source's",
+                    "they stay on the source, so erase there what you have erased here. A proof needs a compacted topic here, \
+                     DescribeConfigs on it, and a log start that isn't above the source's",
                 ));
             }
             if way.is_restamped {

@@ -109,7 +109,7 @@ fn record_in(fetched: &Fetched, partition: i32, offset: i64, room: &Room) -> Ans
         }
     }
     Err(Problem::missing(format!(
-        "Partition {partition} has no record at offset {offset}. Compaction has removed it, or the offset belongs to \
+        "Partition {partition} has no record at offset {offset}. It was compacted or erased, or the offset belongs to \
          a transaction marker."
     )))
 }
