@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use journal::Tail;
+use partition::erasure::position_of;
 use records::BatchHeader;
 use types::{Offset, TopicId};
 
@@ -129,6 +130,9 @@ impl Log {
             if !continues {
                 return Ok(false);
             }
+            // The journal keeps erased records for up to a minute (ERASED-2).
+            self.writer().doubt_erasure_from(position_of(header))?;
+            let active = self.segments.active();
             let file = active.file(self.files.fs())?;
             let written = file.write_all_at(&batch.bytes, active.size_bytes);
             written.during("write", active.path())?;

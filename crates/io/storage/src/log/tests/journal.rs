@@ -4,8 +4,11 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-use types::{Offset, PartitionIndex, TopicIdPartition, TopicName, TopicPartition};
+use partition::erasure::{ErasedKeys, Eraser};
+use records::Decoders;
+use types::{LogPosition, Offset, PartitionIndex, TopicIdPartition, TopicName, TopicPartition};
 
+use super::cleaning_fixture;
 use super::fixture::{NOW, batch, read_all, topic_id, unclean};
 use crate::testing::{MemoryFileSystem, Operation};
 use crate::{FileSystem, Journal, Log, LogConfig, LogDirectory, LogError, OpenInput, OpenMode, with_file_budget};
@@ -269,5 +272,39 @@ fn a_log_that_has_lost_synced_records_takes_the_journals_or_they_are_kept() {
         log.close_clean().unwrap();
         process.journal.close().unwrap();
         assert_eq!(journal_files(&disk), files);
+    }
+}
+
+#[derive(Debug)]
+struct AllKeys;
+
+impl ErasedKeys for AllKeys {
+    fn covers(&self, _: &[u8], _: LogPosition, _: bool) -> bool {
+        true
+    }
+}
+
+#[test]
+fn a_log_that_gets_an_erased_record_back_from_the_journal_is_searched_again() {
+    for has_lost_segments in [false, true] {
+        let (disk, process, mut logs) = started(1, 1);
+        cleaning_fixture::append(&mut logs[0], 1, &[(1, Some(1))]).unwrap();
+        process.commit(&logs);
+        let eraser = Eraser {
+            keys: Arc::new(AllKeys),
+            id: 1,
+            end: LogPosition::MAX,
+            decoders: Decoders::UNLIMITED,
+        };
+        logs[0].erase_unshared(&eraser, Offset::ZERO, u64::MAX, NOW).unwrap();
+        disk.power_cut(1);
+        for base_offset in [0, 1].into_iter().filter(|_| has_lost_segments) {
+            let path = format!("/data/topic-0/{base_offset:020}.log");
+            disk.remove_file(Path::new(&path)).unwrap();
+        }
+        let log = Process::start(&disk, 1).unwrap().open(0, unclean(Offset(1))).unwrap();
+        let records = cleaning_fixture::count(&read_all(&log, Offset::ZERO, 500));
+        assert_eq!(records == 1, has_lost_segments);
+        assert_eq!(log.applied_erasure().is_none(), has_lost_segments);
     }
 }
