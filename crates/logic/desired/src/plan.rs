@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use access::Acl;
-use config::ConfigType;
 use config::topic_keys::topic_key;
+use config::{ConfigType, USUAL_REPLICAS};
 use metadata::proto::Policy;
 
 use crate::access_plan::{Caller, access_steps};
@@ -86,7 +86,7 @@ pub struct Step {
     pub edits: Vec<Edit>,
     /// The line that asks for it. A deletion has none.
     pub place: Option<Place>,
-    /// Its risks. `admin` adds those for records, which depend on the cluster's defaults.
+    /// Its risks. `admin` adds those of settings and deletions, which depend on the cluster's defaults.
     pub risks: Vec<Marked>,
 }
 
@@ -219,7 +219,17 @@ fn topic_steps(files: &Files, cluster: &State, problems: &mut Vec<Problem>) -> V
         }
         if let Some(wanted) = topic.replication_factor.filter(|_| !factor.is_empty()) {
             let name = name.clone();
-            replicated.push(step(Change::Replicate { name, factor: wanted }, factor));
+            let mut step = step(Change::Replicate { name, factor: wanted }, factor);
+            // A file may have been exported before its topic grew.
+            if usize::from(wanted.unsigned_abs()) < USUAL_REPLICAS
+                && old.replication_factor.is_none_or(|it| wanted < it)
+            {
+                step.mark(
+                    Risk::LostRecords,
+                    "From now on, one lost disk can take acknowledged records.",
+                );
+            }
+            replicated.push(step);
         }
         if let (Some(count), Some(present)) = (topic.partitions, old.partitions)
             && count != present

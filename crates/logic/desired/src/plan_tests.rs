@@ -44,7 +44,17 @@ fn only_what_differs_is_changed() {
 }
 
 #[test]
-fn pruning_needs_a_claim_and_the_section_in_one_file() {
+fn giving_up_replicas_that_a_lost_disk_needs_is_marked() {
+    let topic = |factor| format!("topics: {{t: {{replication-factor: {factor}}}}}");
+    for (from, to, is_marked) in [(3, 1, true), (3, 2, true), (5, 3, false), (1, 2, false)] {
+        let plan = planned(&[&topic(to)], &topic(from), &Caller::default());
+        let risks = plan.steps[0].risks.iter().map(|it| it.risk);
+        assert!(risks.eq(is_marked.then_some(Risk::LostRecords)), "{from} to {to}");
+    }
+}
+
+#[test]
+fn pruning_needs_a_claim_and_the_section_in_one_document() {
     let cluster = "topics: {ka: , kb: , kc: , k-app-1: , shop: }
 acls:
   - {allow: a, operations: read, topic: [k*, '*', shop]}
@@ -65,6 +75,8 @@ policies: {k: , '': }";
         ["DeletePolicy k", "SetQuotas user", "RemoveAcl k", "SetGroups ann"]
     );
     assert_eq!(deleted(&[&claimed.replace("k*", "'*'")]).len(), 10);
+    let joined = format!("claims: [shop*]\npolicies:\n---\n{topics}\n---\nuser-groups:");
+    assert_eq!(deleted(&[&joined]), ["DeleteTopic kc"]);
     let unpruned = plan(&read(&[topics, &claimed]), &state(cluster), &Caller::default(), false);
     assert_eq!((unpruned.steps.len(), unpruned.unpruned), (0, 5));
 }

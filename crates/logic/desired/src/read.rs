@@ -118,20 +118,23 @@ impl Files {
             let message = "the file is empty; if that is intended, write `topics: {}`".to_owned();
             return Err(Fault { line: 1, message });
         }
+        documents.iter().try_for_each(|document| self.document(document))
+    }
+
+    /// Claims apply only to the sections beside them, because a stream of documents may join the files of several teams.
+    fn document(&mut self, document: &Node) -> Parsed<()> {
         let (mut prefixes, mut sections) = (Vec::new(), BTreeSet::new());
-        for document in &documents {
-            for entry in document.entries()? {
-                let section = Section::ALL.into_iter().find(|it| it.name() == &*entry.key);
-                sections.extend(section);
-                let read = match (section, &*entry.key) {
-                    (Some(section), _) => self.section(section, entry),
-                    (None, "claims") => claimed_prefixes(entry).map(|claimed| prefixes.extend(claimed)),
-                    (None, "keep") => texts(entry).map(|kept| self.kept.extend(kept)),
-                    (None, key) if key.starts_with(format::EXTENSION) => Ok(()),
-                    (None, _) => Err(unknown_key(entry, format::FILE)),
-                };
-                self.report(read);
-            }
+        for entry in document.entries()? {
+            let section = Section::ALL.into_iter().find(|it| it.name() == &*entry.key);
+            sections.extend(section);
+            let read = match (section, &*entry.key) {
+                (Some(section), _) => self.section(section, entry),
+                (None, "claims") => claimed_prefixes(entry).map(|claimed| prefixes.extend(claimed)),
+                (None, "keep") => texts(entry).map(|kept| self.kept.extend(kept)),
+                (None, key) if key.starts_with(format::EXTENSION) => Ok(()),
+                (None, _) => Err(unknown_key(entry, format::FILE)),
+            };
+            self.report(read);
         }
         for section in sections {
             self.state.sections.insert(section);

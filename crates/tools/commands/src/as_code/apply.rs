@@ -42,7 +42,7 @@ pub struct ApplyArgs {
     /// Don't ask. A change that is marked with ! also needs its --accept option
     #[arg(short, long)]
     yes: bool,
-    /// Accept deleted topics, and settings that delete records
+    /// Accept deleted topics, fewer than three replicas, and settings that delete records
     #[arg(long)]
     accept_lost_records: bool,
     /// Accept changes that lift a DENY, or leave a resource open to everyone
