@@ -15,6 +15,7 @@ fn one_cluster_goes_from_the_readme_through_the_main_guides_to_a_restore() {
     back_up(&mut reader);
     secure(&mut reader);
     use_as_application(&reader);
+    erase(&mut reader);
     undo(&mut reader);
     restore(&mut reader);
 }
@@ -150,6 +151,26 @@ fn undo(reader: &mut Reader) {
     assert!(!events.contains("unclean election"), "{events}");
 }
 
+/// Neither the undelete nor the restore may bring the record back. The old restore points have it for a day.
+fn erase(reader: &mut Reader) {
+    reader.run("klamm produce orders -k : customer-17:private");
+    reader.run("klamm bucket point");
+    let page = read_page("erase");
+    let plan = reader.run("klamm erase orders customer-17 </dev/null # exits with 1");
+    assert!(plan.contains("has 1 record(s) of 1 of the 1 key(s)"), "{plan}");
+    reader.follow(section(&page, "Steps"));
+    let status = reader.follow(section(&page, "Check the result"));
+    let left = Vec::from_iter(
+        status
+            .lines()
+            .filter(|row| row.contains("  ") && !row.contains(" erased")),
+    );
+    assert!(
+        matches!(left[..], [_heading, row] if row.contains(" until 20")),
+        "{status}"
+    );
+}
+
 /// Loses all disks. What each of the earlier guides has made must return.
 fn restore(reader: &mut Reader) {
     reader.run("klamm user groups app --add readers && klamm acl allow Group:readers read --topic greetings");
@@ -166,6 +187,11 @@ fn restore(reader: &mut Reader) {
         ["hello\n", "paid\n", "shipped\n"]
             .iter()
             .all(|record| output.contains(record))
+    );
+    assert!(
+        !reader
+            .run("klamm consume orders --from-beginning -e")
+            .contains("private")
     );
     assert!(
         reader

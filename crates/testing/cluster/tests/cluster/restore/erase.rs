@@ -200,3 +200,36 @@ fn a_standby_and_a_queue_go_on_across_erased_records() {
         "{queue}"
     );
 }
+
+#[test]
+fn the_status_names_dead_letters_until_they_are_erased_too() {
+    let builder = nodes(1).property("share.coordinator.state.topic.num.partitions", "1");
+    let site = Site(builder.start().unwrap());
+    site.run("topic create dlq.jobs -p 1 -c errors.deadletterqueue.group.enable=true");
+    let settings = "-c errors.deadletterqueue.topic.name=dlq.jobs -c errors.deadletterqueue.copy.record.enable=true";
+    site.run(&format!("config alter group workers {settings}"));
+    for topic in ["jobs", "others"] {
+        site.run(&format!("topic create {topic} -p 1"));
+        site.run(&format!("produce {topic} -k : ann:private bob:kept"));
+    }
+    site.run("group reset-offsets workers --share -t jobs --to-earliest --execute");
+    site.run("consume jobs --share -g workers --acknowledge reject -n 2");
+    site.comes_to_say("consume dlq.jobs --from-beginning -e", "kept");
+    let names_letters = |topic: &str| {
+        let status = site.spawn(&format!("erase --status {topic}")).output();
+        assert!(status.contains("journal"), "{status}");
+        status.contains("group workers copies records to dlq.jobs")
+    };
+    site.run("erase others ann --yes --no-wait");
+    site.run("erase jobs ann --yes --no-wait");
+    assert!(names_letters("jobs") && !names_letters("others"));
+    // The group loses its offsets, but not its letters.
+    site.run("topic delete jobs");
+    site.run("group delete workers");
+    site.run(&format!("config alter group workers {settings}"));
+    site.run("erase dlq.jobs bob --yes --no-wait");
+    assert!(names_letters("jobs"));
+    site.run("erase dlq.jobs ann --yes --no-wait");
+    assert!(!names_letters("jobs"));
+    site.comes_to_say("erase --status jobs", "Topic dlq.jobs: 2 request(s)");
+}
