@@ -44,7 +44,7 @@ fn set_limit(world: &mut World, max_bytes: u64) -> Result<(), Violation> {
 }
 
 fn is_full(world: &World) -> bool {
-    newest_image(&world.views()).is_some_and(|image| image.full_policy_of(TOPIC).is_some())
+    newest_image(&world.views()).is_some_and(|image| image.full_policy_of(TOPIC, false).is_some())
 }
 
 fn acked(world: &World) -> u64 {

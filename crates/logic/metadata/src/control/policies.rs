@@ -61,7 +61,7 @@ pub(super) fn alter_policy(
 /// Stores a verdict, unless the limit has changed since.
 pub(super) fn set_policy_fullness(image: &MetadataImage, verdict: &PolicyFullness) -> Decision<PolicyResponse> {
     let limit = image.policy(&verdict.prefix).and_then(|policy| policy.max_bytes);
-    let is_news = limit == Some(verdict.max_bytes) && verdict.is_full != image.fullness(&verdict.prefix).is_some();
+    let is_news = limit == Some(verdict.max_bytes) && verdict.compare_with(image).is_ne();
     Decision {
         records: Vec::from_iter(is_news.then(|| verdict.clone().into())),
         response: PolicyResponse::default(),

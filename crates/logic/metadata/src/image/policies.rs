@@ -85,14 +85,16 @@ impl MetadataImage {
         self.policies.full.get(prefix)
     }
 
-    /// A policy that refuses the topic's producers. Every Produce request asks this.
+    /// A policy that refuses a batch of the topic's producers. Every Produce request asks this.
     #[inline]
     #[must_use]
-    pub fn full_policy_of(&self, topic: &str) -> Option<&Policy> {
+    pub fn full_policy_of(&self, topic: &str, only_deletes: bool) -> Option<&Policy> {
         if self.policies.full.is_empty() {
             return None;
         }
-        self.policies_of(topic)
-            .find(|policy| self.fullness(&policy.prefix).is_some())
+        self.policies_of(topic).find(|policy| {
+            self.fullness(&policy.prefix)
+                .is_some_and(|full| !only_deletes || policy.max_bytes.is_some_and(|most| full.refuses_tombstones(most)))
+        })
     }
 }

@@ -4,6 +4,7 @@
 //! neither counts a partition twice nor forgets it. A new controller knows no sizes, so the verdict is in the metadata.
 //! A part of the sizes can prove that a policy is full. Only all of them prove that it has room again.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -27,6 +28,19 @@ impl Policy {
     /// Whether a verdict on an earlier version of this policy still holds.
     pub(crate) fn keeps(&self, full: &PolicyFullness) -> bool {
         self.max_bytes.is_some_and(|most| most <= full.stored_bytes)
+    }
+}
+
+impl PolicyFullness {
+    /// Whether tombstones are refused, too. They free space, but each key's tombstone first takes up to its record's size.
+    pub(crate) fn refuses_tombstones(&self, max_bytes: u64) -> bool {
+        self.is_full && self.stored_bytes >= max_bytes.saturating_mul(2)
+    }
+
+    /// Whether this verdict refuses more or less than the stored one.
+    pub(crate) fn compare_with(&self, image: &MetadataImage) -> Ordering {
+        let refused = |it: &Self| u8::from(it.is_full) + u8::from(it.refuses_tombstones(self.max_bytes));
+        refused(self).cmp(&image.fullness(&self.prefix).map_or(0, refused))
     }
 }
 
@@ -57,14 +71,15 @@ impl PolicySizes {
                 stored_bytes = stored_bytes.saturating_add(bytes);
                 self.0.insert(id, bytes);
             }
-            let is_full = stored_bytes >= max_bytes;
-            if (is_full || has_all) && is_full != image.fullness(&policy.prefix).is_some() {
-                verdicts.push(PolicyFullness {
-                    prefix: policy.prefix.clone(),
-                    is_full,
-                    stored_bytes,
-                    max_bytes,
-                });
+            let verdict = PolicyFullness {
+                prefix: policy.prefix.clone(),
+                is_full: stored_bytes >= max_bytes,
+                stored_bytes,
+                max_bytes,
+            };
+            let change = verdict.compare_with(image);
+            if change.is_gt() || (change.is_lt() && has_all) {
+                verdicts.push(verdict);
             }
         }
         verdicts

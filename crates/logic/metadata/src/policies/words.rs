@@ -42,6 +42,11 @@ impl PolicyFullness {
     pub(crate) fn text(&self) -> String {
         let (prefix, stored, most) = (&self.prefix, self.stored_bytes, self.max_bytes);
         match self.is_full {
+            true if self.refuses_tombstones(most) => {
+                format!(
+                    "the policy for {prefix}* refuses producers: its topics store {stored} of {most} bytes, too many even for tombstones"
+                )
+            }
             true => format!("the policy for {prefix}* refuses producers: its topics store {stored} of {most} bytes"),
             false => format!("the policy for {prefix}* admits producers again"),
         }

@@ -4,7 +4,8 @@
 //! log already has would be written twice, or be reported as failed. So a retry still gets its first answer. A refusal
 //! waits until the earlier batches are committed, and until this broker has proved that it still leads.
 //!
-//! Transaction markers, dead letters and mirrors don't pass here. Tombstones are accepted, because they free space.
+//! Transaction markers, dead letters and mirrors don't pass here. Tombstones free space, so they are accepted
+//! up to twice the limit.
 
 use metadata::MetadataImage;
 use partition::Acks;
@@ -18,7 +19,7 @@ use super::produce_outcome::{Taken, Target};
 /// The error for a batch that the log doesn't have yet, if a policy refuses it.
 #[inline]
 pub(super) fn refusal(image: &MetadataImage, topic: &str, checked: &Checked) -> Option<Failure> {
-    let policy = image.full_policy_of(topic).filter(|_| !checked.only_deletes)?;
+    let policy = image.full_policy_of(topic, checked.only_deletes)?;
     Some(Failure::new(ErrorCode::PolicyViolation, &policy.refusal()))
 }
 
@@ -112,5 +113,11 @@ mod tests {
         partition.apply_settings(settings);
         assert_eq!(produce(&lone, None, None).await, ErrorCode::None);
         assert_eq!(produce(&lone, None, Some("")).await, ErrorCode::PolicyViolation);
+        let policy = Policy {
+            max_bytes: Some(0),
+            ..Policy::default()
+        };
+        lone.replay(policy.into()).await;
+        assert_eq!(produce(&lone, None, None).await, ErrorCode::PolicyViolation);
     }
 }

@@ -102,7 +102,7 @@ impl Cluster {
         for verdict in sizes.verdicts(&self.image) {
             self.request(Request::SetPolicyFullness(verdict));
         }
-        self.image.full_policy_of(topic).is_some()
+        self.image.full_policy_of(topic, false).is_some()
     }
 
     fn report_size(&self, sizes: &mut PolicySizes, broker_id: i32, id: TopicIdPartition, bytes: u64) {
@@ -397,9 +397,29 @@ fn the_bytes_count_once_through_failovers_of_leaders_and_of_the_controller() {
     let late = sizes.verdicts(&cluster.image).remove(0);
     cluster.set_policy(limit(50));
     cluster.request(Request::SetPolicyFullness(late));
-    assert!(cluster.image.full_policy_of("a.1").is_none() && cluster.judge(&mut sizes, "a.1"));
+    assert!(cluster.image.full_policy_of("a.1", false).is_none() && cluster.judge(&mut sizes, "a.1"));
     cluster.set_policy(limit(60));
-    assert!(cluster.image.full_policy_of("a.1").is_some());
+    assert!(cluster.image.full_policy_of("a.1", false).is_some());
     cluster.set_policy(limit(61));
     assert!(!cluster.judge(&mut PolicySizes::default(), "a.1"));
+}
+
+#[test]
+fn tombstones_are_refused_from_twice_the_limit_on() {
+    let limit = |bytes| Policy {
+        max_bytes: Some(bytes),
+        ..policy("a.")
+    };
+    let (mut cluster, mut sizes) = (with_policy(limit(100)), PolicySizes::default());
+    let id = cluster.topic("a.1", &[1, 2]);
+    for (bytes, refuses_tombstones) in [(100, false), (199, false), (200, true), (199, false), (300, true)] {
+        cluster.report_size(&mut sizes, 1, id, bytes);
+        assert!(cluster.judge(&mut sizes, "a.1") && sizes.verdicts(&cluster.image).is_empty());
+        assert_eq!(cluster.image.full_policy_of("a.1", true).is_some(), refuses_tombstones);
+    }
+    // A new controller that knows no sizes keeps the verdict, and a higher limit needs none.
+    assert!(PolicySizes::default().verdicts(&cluster.image).is_empty());
+    cluster.set_policy(limit(151));
+    let refuses = |only_deletes| cluster.image.full_policy_of("a.1", only_deletes).is_some();
+    assert!(refuses(false) && !refuses(true));
 }

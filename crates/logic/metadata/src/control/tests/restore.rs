@@ -128,7 +128,10 @@ fn a_restore_keeps_policies_and_groups_of_users_and_refuses_no_topic() {
     lost.replay_all(&[policy.clone().into(), full.into(), groups.into()])
         .unwrap();
     let image = finish(with_log(&[]), &request(&lost), &[1, 2]).image;
-    assert_eq!((image.full_policy_of("a"), image.topics().count()), (Some(&policy), 3));
+    assert_eq!(
+        (image.full_policy_of("a", false), image.topics().count()),
+        (Some(&policy), 3)
+    );
     assert_eq!(image.acls().memberships().of("alice").names(), ["payments"]);
 }
 
