@@ -2,8 +2,8 @@
 # publish.sh DIR TARGET..: uploads the files of `cargo xtask release` in DIR. No address has a default, and a target is skipped
 # with a notice until all its variables are set.
 #
-#   pypi    PYPI_URL, PYPI_TOKEN                      needs twine
-#   npm     NPM_URL, NPM_TOKEN
+#   pypi    PYPI_URL                                  needs twine, and a trusted workflow or a token in TWINE_PASSWORD
+#   npm     NPM_URL                                   in a trusted workflow, or after `npm login`
 #   maven   MAVEN_URL, MAVEN_TOKEN, MAVEN_GPG_KEY     and MAVEN_GPG_PASSPHRASE if the key has one
 #   image   IMAGE (REGISTRY/REPOSITORY)               after `docker login`
 #   chart   CHARTS (REGISTRY/PATH)                    after `helm registry login`
@@ -23,21 +23,21 @@ needs() {
 }
 
 publish_pypi() {
-  needs PYPI_URL PYPI_TOKEN
+  needs PYPI_URL
   twine check --strict ./*.whl
-  TWINE_USERNAME=__token__ TWINE_PASSWORD=$PYPI_TOKEN twine upload --non-interactive --disable-progress-bar --repository-url "$PYPI_URL" ./*.whl
+  TWINE_USERNAME=__token__ twine upload --non-interactive --disable-progress-bar --repository-url "$PYPI_URL" ./*.whl
 }
 
 publish_npm() {
-  needs NPM_URL NPM_TOKEN
-  local url=${NPM_URL%/}/ name
-  echo "${url#*:}:_authToken=$NPM_TOKEN" >"$work/npmrc"
-  local options=(--userconfig "$work/npmrc" --registry "$url" --loglevel=error)
+  needs NPM_URL
+  local name options=(--registry "${NPM_URL%/}/" --loglevel=error)
+  # Where a registry doesn't trust the workflow, npm only asks for a login.
+  local advice="A workflow can't publish a new name, and needs a trusted publisher for each one. See docs/releasing.md."
   # The main package goes last, so that nobody installs it without a binary. A repeated run skips the files that have arrived.
   for file in npmjs-klamm-*-"$version".tgz "npmjs-klamm-$version.tgz"; do
     name=$(basename "${file#npmjs-}" "-$version.tgz")
     [ "$(npm view "${options[@]}" "$name@$version" dist.shasum 2>/dev/null)  -" = "$(sha1sum <"$file")" ] ||
-      npm publish "${options[@]}" "./$file"
+      npm publish "${options[@]}" "./$file" || { echo "can't publish $name. $advice" >&2 && exit 1; }
   done
 }
 

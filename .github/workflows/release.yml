@@ -163,13 +163,13 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
 
-  # Each registry has its own job, so that one that fails can be repeated alone. Without its secrets, a job only prints a notice.
+  # Each registry has its own job, so that one that fails can be repeated alone. Without its settings, a job only prints a notice.
   registry:
     needs: [plan, publish]
     strategy:
       fail-fast: false
       matrix:
-        target: [ghcr, pypi, npm, maven]
+        target: [ghcr, maven]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -191,16 +191,6 @@ jobs:
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
           helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
           CHARTS=${IMAGE%/*}/charts bash deploy/publish.sh dist/release image chart
-      - if: matrix.target == 'pypi'
-        env:
-          PYPI_URL: https://upload.pypi.org/legacy/
-          PYPI_TOKEN: ${{ secrets.PYPI_TOKEN }}
-        run: pipx install twine==6.2.0 && bash deploy/publish.sh dist/release pypi
-      - if: matrix.target == 'npm'
-        env:
-          NPM_URL: https://registry.npmjs.org
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
-        run: bash deploy/publish.sh dist/release npm
       - if: matrix.target == 'maven'
         env:
           MAVEN_URL: https://central.sonatype.com
@@ -208,3 +198,38 @@ jobs:
           MAVEN_GPG_KEY: ${{ secrets.MAVEN_GPG_KEY }}
           MAVEN_GPG_PASSPHRASE: ${{ secrets.MAVEN_GPG_PASSPHRASE }}
         run: bash deploy/publish.sh dist/release maven
+
+  # These registries accept the job's identity instead of a token. Their settings name this file and the environment.
+  trusted-registry:
+    needs: publish
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [pypi, npm]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    environment: release
+    permissions:
+      contents: read
+      id-token: write
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+          path: dist/release
+      - if: matrix.target == 'pypi'
+        run: pipx install twine==7.0.0
+      # Trusted publishing needs npm 11.5.1, which the runner's own Node may lack.
+      - if: matrix.target == 'npm'
+        uses: actions/setup-node@v7
+        with:
+          node-version: 26
+          package-manager-cache: false
+      - env:
+          TARGET: ${{ matrix.target }}
+          PYPI_URL: ${{ vars.PYPI_URL }}
+          NPM_URL: ${{ vars.NPM_URL }}
+        run: bash deploy/publish.sh dist/release "$TARGET"

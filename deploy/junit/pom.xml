@@ -1,4 +1,4 @@
-<!-- `cargo xtask package jar` sets the version and the URLs, and adds the binaries as resources. -->
+<!-- `cargo xtask package` sets the version and the URLs. It adds the binaries as resources for `jar`, and as dependencies for `maven`. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>klamm</groupId>

@@ -7,15 +7,18 @@ here=$(cd "$(dirname "$0")" && pwd)
 packages=$1 target=$2 work=$PWD
 version=$(basename "$packages"/klamm-*.cdx.json .cdx.json)
 version=${version#klamm-}
-port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+free_port() { python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])'; }
+port=$(free_port)
 address=127.0.0.1:$port
-unset "${!PYPI_@}" "${!UV_@}" NPM_URL NPM_TOKEN MAVEN_URL MAVEN_TOKEN IMAGE CHARTS
+unset "${!PYPI_@}" "${!TWINE_@}" "${!UV_@}" "${!ACTIONS_ID_@}" NPM_URL NPM_ID_TOKEN MAVEN_URL MAVEN_TOKEN IMAGE CHARTS
 mkdir store empty
+
+wait_for() { curl --silent --retry 60 --retry-delay 1 --retry-connrefused --output /dev/null "$1/"; }
 
 # serve COMMAND..: starts the registry, and moves to the empty folder.
 serve() {
-  (cd store && exec "$@") >registry.log 2>&1 &
-  curl --silent --retry 60 --retry-delay 1 --retry-connrefused --output /dev/null "http://$address/"
+  (cd store && exec "$@") >>registry.log 2>&1 &
+  wait_for "http://$address"
   cd empty
 }
 
@@ -40,19 +43,26 @@ serves_a_record() {
 
 try_pypi() {
   python3 -m venv --without-pip tools
-  python3 -m pip --python tools install -qq --no-compile pypiserver==2.4.0 twine==6.2.0 uv==0.9.5
+  python3 -m pip --python tools install -qq --no-compile pypiserver==2.4.3 twine==7.0.0 uv==0.14.1
   PATH=$work/tools/bin:$PATH
   serve pypi-server run --host 127.0.0.1 --port "$port" --authenticate . --passwords . --disable-fallback .
-  PYPI_URL=http://$address PYPI_TOKEN=test publish
+  PYPI_URL=http://$address TWINE_PASSWORD=test publish
   serves_a_record uvx --no-config --no-python-downloads --cache-dir "$work/cache" --default-index "http://$address/simple" klamm
 }
 
 try_npm() {
-  npm install --loglevel=error --no-audit --no-fund --ignore-scripts --prefix tools verdaccio@6.2.1
+  npm install --loglevel=error --no-audit --no-fund --ignore-scripts --prefix tools verdaccio@6.10.4
   echo "{storage: $work/store, max_body_size: 200mb, web: {enable: false}, packages: {'**': {access: \$all, publish: \$all}}}" >registry.yml
   serve "$work/tools/node_modules/.bin/verdaccio" --config "$work/registry.yml" --listen "$address"
-  export npm_config_cache=$work/cache npm_config_registry=http://$address npm_config_audit=false
-  for _ in first repeated; do NPM_URL=http://$address NPM_TOKEN=test publish; done
+  export npm_config_cache=$work/cache npm_config_registry=http://$address npm_config_audit=false npm_config_userconfig=$work/npmrc
+  local front
+  front=$(free_port)
+  python3 "$here/suites/npm_trust.py" "$front" "$port" 2>>"$work/registry.log" &
+  export NPM_URL=http://127.0.0.1:$front
+  wait_for "$NPM_URL"
+  local -x ACTIONS_ID_TOKEN_REQUEST_URL=$NPM_URL/identity
+  [[ $(GITHUB_ACTIONS=true ACTIONS_ID_TOKEN_REQUEST_TOKEN=other publish 2>&1 || true) == *'needs a trusted publisher'* ]]
+  for _ in first repeated; do GITHUB_ACTIONS=true ACTIONS_ID_TOKEN_REQUEST_TOKEN=release publish; done
   serves_a_record npx --yes klamm
   npm install --prefix . --omit=optional klamm
   [[ $(node -e 'require("klamm")' 2>&1 || true) == *'is missing. Klamm runs on'* ]]
@@ -69,11 +79,15 @@ try_maven() {
   MAVEN_URL=http://$address MAVEN_TOKEN=test MAVEN_GPG_PASSPHRASE=test MAVEN_GPG_KEY=$("${gpg[@]}" --armor --export-secret-keys) publish
   cp "$here"/spring/* .
   bash "$here/recipe.sh" OrdersTest.java
-  # Maven would otherwise take the jar of an earlier run.
-  rm -rf "${MAVEN_CACHE:?}/$folder/klamm-junit"
-  mvn -B -q test -DfailIfNoTests -DargLine=-XX:TieredStopAtLevel=1 -Dlogging.level.root=error \
-    "-Dklamm.group=${folder//\//.}" "-Dklamm.version=$version" "-Dklamm.repository=http://$address"
-  grep -q "klamm-junit-$version.jar HTTP/1.1\" 200" "$work/registry.log"
+  # Maven would otherwise take the jars of an earlier run.
+  rm -rf "${MAVEN_CACHE:?}/$folder"/klamm-{junit,binary}
+  local group=${folder//\//.}
+  local maven=(mvn -B -q test -DfailIfNoTests -DargLine=-XX:TieredStopAtLevel=1 -Dlogging.level.root=error
+    "-Dklamm.group=$group" "-Dklamm.version=$version" "-Dklamm.repository=http://$address")
+  "${maven[@]}"
+  grep -q "klamm-binary-$version-linux-$HOSTTYPE.jar HTTP/1.1\" 200" "$work/registry.log"
+  [[ $("${maven[@]}" "-Dmaven.test.dependency.excludes=$group:klamm-binary" 2>&1 || true) == \
+    *"add the test dependency $group:klamm-binary:$version:linux-$HOSTTYPE"* ]]
 }
 
 try_image() {

@@ -8,6 +8,7 @@ import tarfile
 import unittest
 import zipfile
 from pathlib import Path
+from xml.etree import ElementTree
 
 FILES = Path(sys.argv.pop())
 NOTICES = FILES / "THIRD-PARTY-NOTICES.txt"
@@ -56,6 +57,22 @@ class ReleaseTest(unittest.TestCase):
             files = members(f"npmjs-{name}-{version}.tgz")
             self.assertEqual("klamm-{os[0]}-{cpu[0]}".format(**json.loads(files["package.json"])), name)
             self.assertTrue(files["klamm"] == members(f"klamm-npm-*{name.removeprefix('klamm')}.tgz")["klamm"], name)
+
+    def test_each_package_for_npmjs_names_the_repository_as_its_provenance_demands(self) -> None:
+        for package in FILES.glob("npmjs-*"):
+            self.assertRegex(json.loads(members(package.name)["package.json"])["repository"]["url"], r"^git\+https://.+\.git$")
+
+    def test_the_jar_for_maven_depends_on_one_jar_with_each_binary(self) -> None:
+        files, whole = members("klamm-maven-*.tgz"), members("*.jar")
+        (pom,) = [name for name in files if name.startswith("klamm-junit") and name.endswith(".pom")]
+        version = pom.removeprefix("klamm-junit-").removesuffix(".pom")
+        platforms = [element.text for element in ElementTree.fromstring(files[pom]).findall(".//{*}classifier")]
+        self.assertCountEqual(platforms, [name for name in PLATFORMS if f"klamm-{name}" in whole])
+        self.assertLess(len(files[f"klamm-junit-{version}.jar"]), 1_000_000)
+        for platform in platforms:
+            with zipfile.ZipFile(io.BytesIO(files[f"klamm-binary-{version}-{platform}.jar"])) as jar:
+                self.assertTrue(jar.read(f"klamm/junit/klamm-{platform}") == whole[f"klamm-{platform}"], platform)
+                self.assertTrue(jar.read(f"META-INF/{NOTICES.name}") == NOTICES.read_bytes(), platform)
 
     def test_the_notices_cover_more_than_crates(self) -> None:
         notices = NOTICES.read_text()

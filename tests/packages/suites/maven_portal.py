@@ -10,14 +10,17 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from xml.etree import ElementTree
 
+# What an organisation may publish in a month without paying.
+FREE_BYTES = 78_000_000
+
 
 def check(pom: Path) -> None:
     project = ElementTree.parse(pom)
     for field in ["name", "description", "url", "licenses/license/name", "developers/developer/name", "scm/connection", "scm/url"]:
         assert project.findtext(field, namespaces={"": "http://maven.apache.org/POM/4.0.0"}), f"the POM lacks {field}"
     assert project.findtext("{*}groupId") == ".".join(pom.parts[:-3])
-    for end in [".pom", ".jar", "-sources.jar", "-javadoc.jar"]:
-        file = pom.with_name(pom.stem + end)
+    demanded = [] if project.findtext("{*}packaging") == "pom" else [".jar", "-sources.jar", "-javadoc.jar"]
+    for file in {pom, *pom.parent.glob("*.jar"), *(pom.with_name(pom.stem + end) for end in demanded)}:
         subprocess.run(["gpg", "--verify", f"{file}.asc", file], check=True)
         for digest in ["md5", "sha1"]:
             assert Path(f"{file}.{digest}").read_text().strip() == hashlib.new(digest, file.read_bytes()).hexdigest()
@@ -30,8 +33,9 @@ class Portal(SimpleHTTPRequestHandler):
         (bundle,) = [part.get_payload(decode=True) for part in form.walk() if part.get_filename()]
         assert isinstance(bundle, bytes)
         zipfile.ZipFile(io.BytesIO(bundle)).extractall()
-        (pom,) = Path().rglob("*.pom")
-        check(pom)
+        assert len(bundle) < FREE_BYTES, f"the bundle has {len(bundle)} bytes"
+        for pom in Path().rglob("*.pom"):
+            check(pom)
         self.send_response(201)
         self.end_headers()
 

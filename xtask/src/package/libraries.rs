@@ -33,7 +33,7 @@ pub(super) fn wheel(stage: &Stage, contents: &Contents, binary: &Binary) -> Resu
     // working directory.
     stage.run(
         "python3",
-        &["-m", "pip", "install", "-qq", "--target=.", "wheel==0.45.1"],
+        &["-m", "pip", "install", "-qq", "--target=.", "wheel==0.48.0"],
     )?;
     stage.run("python3", &["-m", "wheel", "pack", "root"])?;
     Ok(stage.path(&format!("klamm-{VERSION}-py3-none-{}.whl", platforms.join("."))))
@@ -93,34 +93,68 @@ fn pack_npm(stage: &Stage, contents: &Contents, changes: &Value, file: &str) -> 
     stage.tar("package", file)
 }
 
-/// One jar has all binaries, so that a project needs the same dependency on each platform.
+/// The code and all binaries in one file, which needs no repository.
 pub(super) fn jar(stage: &Stage, contents: &Contents) -> Result<PathBuf> {
+    for binary in &contents.binaries {
+        stage.copy(&binary.program, &resource("src/main/resources", binary))?;
+    }
     build_jars(stage, contents, MAVEN_GROUP, &[])?;
     Ok(stage.path(&format!("target/klamm-junit-{VERSION}.jar")))
 }
 
 /// The files that Maven Central demands, in the layout of a repository. `deploy/publish.sh` signs them.
+///
+/// `klamm-binary` has one jar for each platform. `klamm-junit` depends on all of them, because Gradle ignores the profiles
+/// with which a POM could choose one. So a project needs the same dependency on each platform.
 pub(super) fn maven(stage: &Stage, contents: &Contents, group: &str) -> Result<PathBuf> {
     build_jars(stage, contents, group, &["source:jar-no-fork", "javadoc:jar"])?;
-    let name = format!("klamm-junit-{VERSION}");
-    let stem = format!("repository/{}/klamm-junit/{VERSION}/{name}", group.replace('.', "/"));
-    stage.copy(stage.path("pom.xml"), &format!("{stem}.pom"))?;
+    let folder = group.replace('.', "/");
+    let stem_of = |artifact| format!("repository/{folder}/{artifact}/{VERSION}/{artifact}-{VERSION}");
+    let (code, binaries) = (stem_of("klamm-junit"), stem_of("klamm-binary"));
+    stage.copy(stage.path("binary-pom.xml"), &format!("{binaries}.pom"))?;
+    let mut dependencies = Vec::new();
+    for binary in &contents.binaries {
+        let platform = binary.platform.to_string();
+        stage.copy(&binary.program, &resource(&platform, binary))?;
+        contents.add_licenses(stage, &format!("{platform}/META-INF"))?;
+        let file = format!("--file={binaries}-{platform}.jar");
+        stage.run("jar", &["--create", &file, "-C", &platform, "."])?;
+        dependencies.push(format!(
+            "    <dependency>
+      <groupId>{group}</groupId>
+      <artifactId>klamm-binary</artifactId>
+      <version>{VERSION}</version>
+      <classifier>{platform}</classifier>
+      <scope>runtime</scope>
+    </dependency>\n"
+        ));
+    }
+    let end = "  </dependencies>";
+    stage.replace("pom.xml", &[(end, &(dependencies.concat() + end))])?;
+    stage.copy(stage.path("pom.xml"), &format!("{code}.pom"))?;
     for end in [".jar", "-sources.jar", "-javadoc.jar"] {
-        stage.copy(stage.path(&format!("target/{name}{end}")), &format!("{stem}{end}"))?;
+        let built = stage.path(&format!("target/klamm-junit-{VERSION}{end}"));
+        stage.copy(built, &format!("{code}{end}"))?;
     }
     stage.tar("repository", &format!("klamm-maven-{VERSION}.tgz"))
+}
+
+/// Where `Binary.java` looks for the program.
+fn resource(folder: &str, binary: &Binary) -> String {
+    format!("{folder}/klamm/junit/klamm-{}", binary.platform)
 }
 
 fn build_jars(stage: &Stage, contents: &Contents, group: &str, further_goals: &[&str]) -> Result<()> {
     /// Two runs of Maven must not download the same plugin at once.
     static MAVEN: Mutex<()> = Mutex::new(());
     stage.copy("deploy/junit", ".")?;
-    for Binary { program, platform, .. } in &contents.binaries {
-        stage.copy(program, &format!("src/main/resources/klamm/junit/klamm-{platform}"))?;
-    }
     contents.add_licenses(stage, "src/main/resources/META-INF")?;
-    stage.fill("pom.xml", &[("<groupId>klamm<", &format!("<groupId>{group}<"))])?;
-    stage.link("pom.xml", contents.url.as_deref())?;
+    for pom in ["pom.xml", "binary-pom.xml"] {
+        stage.fill(pom, &[("<groupId>klamm<", &format!("<groupId>{group}<"))])?;
+        stage.link(pom, contents.url.as_deref())?;
+    }
+    let artifact = format!("{group}:klamm-binary");
+    stage.fill("java/klamm/junit/Binary.java", &[("klamm:klamm-binary", &artifact)])?;
     let _turn = MAVEN.lock();
     let arguments = [&["--batch-mode", "--quiet", "compile", "jar:jar"], further_goals].concat();
     stage.run("mvn", &arguments).map(drop)
