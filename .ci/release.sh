@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores. With PACKAGES=DIR, the sections test the files of `cargo xtask release` in DIR instead.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic keeping processes damage queues ordered mirror bucket stores trust combined balance scale hosts growth costs overload kernel soak differ clients schemas console image packages kubernetes upgrade ports)
+sections=(build logic keeping processes damage queues ordered mirror bucket stores trust combined balance scale hosts growth costs overload kernel soak differ clients schemas console image packages source kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -302,6 +302,15 @@ section_packages() {
   step packages bash tests/packages/run.sh
   check 'the benchmark of a whole test runs' bash tests/packages/suites/run.sh bench --kafka-runs 1
   step examples bash tests/examples/run.sh
+}
+
+# `cargo install` from this repository's last commit, in a folder outside it. Like the build of the packages, it has no time limit.
+section_source() {
+  install_compiler
+  install git git
+  install pgrep procps
+  install_python
+  check 'the binary of cargo install survives a kill' bash tests/packages/cargo-install.sh
 }
 
 # The chart in a real Kubernetes, under load. It builds the last release once, and needs cgroup v1. Also the Prometheus alerts.
