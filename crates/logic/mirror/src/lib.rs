@@ -25,7 +25,7 @@ mod succession;
 mod topic_configs;
 mod users;
 
-pub use acls::{AclChanges, LocalAcls, SourceGroups};
+pub use acls::{AclChanges, GroupDenials, LocalAcls, SourceGroups};
 pub use after_stop::{AfterStop, ends_before_stop, records_of_new_topic};
 pub use audit::{Audit, AuditStep, BareEnd, OpenTransaction, Proof};
 pub use comparison::{Demand, Quiet, SourceOffsets, compare_partition, late_records, missing_start, skipped_records};
@@ -44,4 +44,4 @@ pub use settings::{
 pub use source::{SourceLeader, SourceMetadata, SourceTopic, is_other_generation};
 pub use succession::{SucceededLog, Succession};
 pub use topic_configs::{ConfigChanges, SourceConfig, config_changes, undone_key};
-pub use users::{differing_quotas, missing_users, surplus_quotas, surplus_users};
+pub use users::{differing_quotas, missing_users, surplus_members, surplus_quotas, surplus_users};

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::proto::MirrorFinding;
+use metadata::proto::{MirrorFinding, UserGroups};
 use metadata::{MetadataImage, QuotaEntity, QuotaMap};
 use types::shell;
 
@@ -36,6 +36,22 @@ pub fn surplus_users(image: &MetadataImage, source: &[String]) -> Option<MirrorF
         users.remove(user.as_str());
     }
     only_here("users", &Vec::from_iter(users).join(", "))
+}
+
+/// A finding that names the members of groups which the source lacks.
+#[must_use]
+pub fn surplus_members(image: &MetadataImage, source: &[UserGroups]) -> Option<MirrorFinding> {
+    let source = BTreeMap::from_iter(source.iter().map(|it| (it.user.as_str(), &it.groups)));
+    let mut members = Vec::new();
+    for (user, groups) in image.acls().memberships().starting_at("") {
+        let there = source.get(user);
+        let lacked = groups
+            .names()
+            .iter()
+            .filter(|it| there.is_none_or(|there| !there.contains(it)));
+        members.extend(lacked.map(|group| format!("{user} in Group:{group}")));
+    }
+    only_here("members of groups", &members.join(", "))
 }
 
 /// A finding that names the quotas of this cluster which the source lacks.
@@ -107,6 +123,19 @@ mod tests {
                 .hint
                 .ends_with(r"`klamm user create 'o'\''neil $x' --keep-acls`")
         );
+    }
+
+    #[test]
+    fn a_member_that_the_source_has_removed_is_named() {
+        let ann = |groups: &[&str]| UserGroups {
+            user: "ann".to_owned(),
+            groups: groups.iter().map(|&group| group.to_owned()).collect(),
+        };
+        let mut image = MetadataImage::default();
+        image.replay(&ann(&["a", "b"]).into()).unwrap();
+        assert_eq!(surplus_members(&image, &[ann(&["a", "b", "c"])]), None);
+        let finding = surplus_members(&image, &[ann(&["a"])]);
+        assert_eq!(finding, only_here("members of groups", "ann in Group:b"));
     }
 
     #[test]

@@ -1,12 +1,14 @@
-//! Asks a source for its ACLs, SCRAM users and quotas.
+//! Asks a source for its ACLs, SCRAM users, groups of users and quotas.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use access::Acl;
+use access::{Acl, Memberships};
 use client::checked;
-use metadata::proto::{AccessControlEntry, QuotaEntityPart};
+use metadata::proto::{AccessControlEntry, QuotaEntityPart, UserGroups, UserGroupsCall};
 use metadata::{QuotaEntity, QuotaMap, QuotaValue};
+use mirror::GroupDenials;
 use types::ErrorCode;
+use wire::OwnCall as _;
 use wire::messages::{
     DescribeAclsRequest, DescribeAclsResponse, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest,
 };
@@ -19,6 +21,8 @@ use crate::refusal::Refusal;
 const ANY: i8 = 1;
 /// The memory for the source's ACLs. A response names a resource once for all its ACLs, so its size is no limit.
 const ACL_BYTES_MAX: usize = 64 << 20;
+/// A page of members counts at least so much, which ends an endless list of empty pages.
+const PAGE_BYTES_MIN: usize = 64 << 10;
 /// The users, and the entities with quotas, that are compared.
 const COMPARED_MAX: usize = 100_000;
 
@@ -26,7 +30,8 @@ const COMPARED_MAX: usize = 100_000;
 type Answer<T> = Result<Result<T, ErrorCode>, Refusal>;
 
 impl Source {
-    pub(crate) async fn acls(&self) -> Answer<BTreeSet<Acl>> {
+    /// The ACLs, with the DENY of each group for its members that aren't in the group `here`.
+    pub(crate) async fn acls(&self, here: &Memberships) -> Answer<BTreeSet<Acl>> {
         let request = DescribeAclsRequest::default()
             .with_resource_type_filter(ANY)
             .with_resource_name_filter(None)
@@ -35,10 +40,40 @@ impl Source {
             .with_host_filter(None)
             .with_operation(ANY)
             .with_permission_type(ANY);
-        Ok(self
-            .call_optional(&request)
-            .await?
-            .and_then(|response| acls_of(&response)))
+        let mut acls = match self.call_optional(&request).await?.and_then(|it| acls_of(&it)) {
+            Ok(acls) => acls,
+            failed => return Ok(failed),
+        };
+        if let Some(denials) = GroupDenials::of(&acls, &self.settings.acls) {
+            let members = self.members().await?;
+            match members.and_then(|members| denials.for_members(&members, here).ok_or(ErrorCode::MessageTooLarge)) {
+                Ok(of_members) => acls.extend(of_members),
+                Err(code) => return Ok(Err(code)),
+            }
+        }
+        Ok(Ok(acls))
+    }
+
+    /// The users with stored groups. Kafka and Klamm 0.5 ignore the call, and have none.
+    pub(crate) async fn members(&self) -> Answer<Vec<UserGroups>> {
+        let (mut call, mut users, mut bytes) = (UserGroupsCall::default(), Vec::new(), 0);
+        while bytes <= ACL_BYTES_MAX {
+            let response = self.call_any(&call.request(), i16::MAX).await?;
+            let Ok(reply) = UserGroupsCall::reply_in(&response).map(Option::unwrap_or_default) else {
+                return Ok(Err(ErrorCode::CorruptMessage));
+            };
+            if let Err(code) = checked(i16::try_from(reply.error_code).unwrap_or(-1)) {
+                return Ok(Err(code));
+            }
+            let names = reply.users.iter().flat_map(|it| it.groups.iter().chain([&it.user]));
+            bytes += PAGE_BYTES_MIN.max(names.map(|name| size_of::<UserGroups>() + name.len()).sum());
+            users.extend(reply.users);
+            if reply.next_user <= call.first_user {
+                return Ok(Ok(users));
+            }
+            call.first_user = reply.next_user;
+        }
+        Ok(Err(ErrorCode::MessageTooLarge))
     }
 
     pub(crate) async fn scram_users(&self) -> Answer<Vec<String>> {

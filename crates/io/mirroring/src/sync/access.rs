@@ -7,7 +7,8 @@ use metadata::proto::change_mirror_request::Change;
 use metadata::proto::{CopyAcls, MirrorFinding};
 use mirror::finding::{blocking, note, unchecked};
 use mirror::{
-    AclChanges, LocalAcls, Pattern, SourceGroups, differing_quotas, missing_users, surplus_quotas, surplus_users,
+    AclChanges, LocalAcls, Pattern, SourceGroups, differing_quotas, missing_users, surplus_members, surplus_quotas,
+    surplus_users,
 };
 use types::ErrorCode;
 
@@ -111,6 +112,10 @@ pub(crate) async fn compare_access(mirrors: &Mirrors, source: &Source) -> Result
             "they are copied, and apply to this cluster's members of these groups. The source's members aren't copied",
             "before the clients move, check `klamm user groups` and klamm.oauth.groups.claim here",
         ));
+        findings.extend(match source.members().await? {
+            Ok(members) => surplus_members(&image, &members),
+            Err(code) => not_compared("members of groups", code, "Describe"),
+        });
     }
     if !source.settings.groups.excludes_all() && !source.shows_any_group().await? {
         let text = "the mirror's user may not describe all of them, and hidden groups aren't copied";
@@ -163,7 +168,7 @@ async fn acls_to_copy(
     if principals.excludes_all() {
         return Ok(None);
     }
-    match source.acls().await? {
+    match source.acls(mirrors.image().acls().memberships()).await? {
         Ok(acls) if mirrors.config.security.authorizer.is_some() => return Ok(Some(acls)),
         Ok(acls) if acls.iter().any(|acl| principals.takes(&acl.principal)) => findings.push(blocking(
             subject,

@@ -4,6 +4,7 @@ mod changes;
 mod fences;
 mod leftovers;
 mod local;
+mod members;
 mod narrowing;
 mod overlaps;
 #[cfg(test)]
@@ -11,4 +12,5 @@ mod tests;
 
 pub use changes::AclChanges;
 pub use local::LocalAcls;
+pub use members::GroupDenials;
 pub use narrowing::SourceGroups;

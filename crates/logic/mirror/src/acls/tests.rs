@@ -1,8 +1,8 @@
 use access::{Acl, Acls, Operation, PatternType, Permission, ResourceType};
 use metadata::proto::MirrorSeverity::{self, Blocking, Note};
-use metadata::proto::{MirrorFinding, MirrorState};
+use metadata::proto::{MirrorFinding, MirrorState, UserGroups};
 
-use super::{AclChanges, LocalAcls, SourceGroups};
+use super::{AclChanges, GroupDenials, LocalAcls, SourceGroups};
 use crate::{Filter, Pattern};
 
 const WRITER: &str = "ALLOW app WRITE TOPIC orders";
@@ -363,4 +363,32 @@ fn prefixes_of_transactional_ids_and_rights_to_tokens_are_left_to_the_operator()
         ..Here::default()
     };
     assert_eq!(standby.changes(source).created.len(), 3);
+}
+
+#[test]
+fn the_deny_of_a_group_also_refuses_the_members_that_only_the_source_has() {
+    let member = |user: &str, group: &str| UserGroups {
+        user: user.to_owned(),
+        groups: vec![group.to_owned()],
+    };
+    let source = acls(&[
+        "DENY Group:guests ALL TOPIC orders",
+        "ALLOW Group:staff READ TOPIC orders",
+    ]);
+    let denials = GroupDenials::of(&source, &Filter::default()).unwrap();
+    let mut here = Acls::default();
+    here.set_groups("bob", ["guests".to_owned()]);
+    let members = [member("ann", "guests"), member("bob", "guests"), member("eve", "staff")];
+    assert_eq!(
+        denials.for_members(&members, here.memberships()),
+        Some(acls(&["DENY ann ALL TOPIC orders"]))
+    );
+    let many = vec![member(&"u".repeat(4_000), "guests"); 5_000];
+    assert_eq!(denials.for_members(&many, here.memberships()), None);
+
+    let without_guests = Filter {
+        exclude: Pattern::parse("", "Group:guests").unwrap(),
+        ..Filter::default()
+    };
+    assert!(GroupDenials::of(&source, &without_guests).is_none());
 }

@@ -246,3 +246,19 @@ fn a_wildcard_opens_no_group_of_this_cluster() {
     new.run("acl allow app write --transactional-id app-eu-*");
     new.comes_to_say("mirror check old", "Nothing is missing");
 }
+
+#[test]
+fn the_deny_of_a_group_refuses_its_members_on_the_standby_too() {
+    let (old, new) = two_sites(&nodes_with_acls(1));
+    old.run("user groups carol --add guests");
+    old.run("acl deny Group:guests all --topic orders");
+    old.run("acl allow * read --topic orders");
+    new.run("mirror start old");
+    new.comes_to_say("acl check ann read --topic orders", "allowed: ");
+    new.refuses("acl check carol read --topic orders", "DENY User:carol");
+
+    new.run("user groups carol --add guests");
+    new.comes_to_say("acl check carol read --topic orders", "DENY Group:guests");
+    old.run("user groups carol --remove guests");
+    new.comes_to_say("mirror check old", "only this cluster has carol in Group:guests");
+}
