@@ -148,3 +148,26 @@ async fn what_a_connection_remembers_takes_at_most_half_of_its_estimated_memory(
         assert!(used.bytes_current <= 16 << 10, "{length}: {used:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_tombstones_of_an_erasure_that_is_never_stored_are_recorded() {
+    use metadata::proto::{ClusterLevel, EraseCall, erase_call};
+    use wire::OwnCall as _;
+
+    let mut lone = audited().await;
+    lone.replay(ClusterLevel { level: 6 }.into()).await;
+    lone.log_in("root");
+    let call = EraseCall {
+        topic: "a".to_owned(),
+        topic_id: metadata::record::uuid_bytes(replicas::testing::topic_id_of("a").0),
+        partition: 0,
+        keys: vec!["ann".into()],
+        call: Some(erase_call::Call::Seal(true)),
+    };
+    lone.ask(1, &call.request()).await;
+    let record = taken(&lone).remove(0);
+    assert_eq!(
+        (&*record.principal, &*record.text),
+        ("User:root", "asked for the tombstones of an erasure in topic a")
+    );
+}

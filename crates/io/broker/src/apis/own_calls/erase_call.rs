@@ -11,8 +11,8 @@ use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::erase_call::Call;
+use metadata::proto::{AuditKind, AuditRecord, KeyCount, LetterCopy, Message};
 use metadata::proto::{EraseCall, EraseReply, Erasure, ErasureDescription, ErasurePlace, ErasureState};
-use metadata::proto::{KeyCount, LetterCopy, Message};
 use metadata::record::uuid_bytes;
 use metadata::{ConfigResource, ERASED_KEYS_MAX, MetadataImage};
 use partition::{Acks, IsolationLevel};
@@ -93,6 +93,12 @@ async fn answer(
         }
         Call::Seal(_) => {
             let partition = leader(broker, &asked)?;
+            if !asked.keys.is_empty() {
+                // Tombstones delete their keys even if the request is never stored.
+                let text = format!("asked for the tombstones of an erasure in topic {name}");
+                let change = AuditRecord::new(AuditKind::Change, "Erase", text).on(Resource::topic(name));
+                broker.security.audit.count(|| change.by(&client.origin()));
+            }
             reply.end = Some(seal(broker, &partition, asked.keys).await?.into());
             return Ok(reply);
         }
