@@ -134,6 +134,12 @@ impl Course<'_, '_> {
         episodes.extend(mirror.then_some(Episode::Cutover));
         episodes.extend((bucket && !mirror && self.one_in(2)).then_some(Episode::Restore));
         episodes.shuffle(&mut self.world().dice);
+        // The first erasure meets the running mirror.
+        let is_erase = |it: &Episode| matches!(it, Episode::Erase);
+        let cutover = episodes.iter().position(|it| matches!(it, Episode::Cutover));
+        if let Some((cutover, erase)) = cutover.zip(episodes.iter().position(is_erase)) {
+            episodes.swap(cutover.min(erase), erase);
+        }
         if let Some(at) = episodes.iter().position(|it| undo && matches!(it, Episode::Cutover)) {
             episodes.insert(at, Episode::UndoneReset);
         }

@@ -3,6 +3,8 @@
 //! A record of an erased key is *doomed* if it was acknowledged before the command's last run began. It is *spared* if it
 //! was sent after that run. Records of other keys are spared, too. No doomed record may be served or stored afterwards,
 //! through all later episodes, and no spared one may be lost.
+//!
+//! A standby gets the same command after its source. It is judged when it has taken over the clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,8 +26,9 @@ use crate::clients::{COMMIT_MS, values_of};
 use crate::fabric::NodeId;
 use crate::features::Feature;
 use crate::keeping::all_files;
-use crate::mirror::{Actor, Crew, Outcome, ensure};
-use crate::procedures::{Interruption, procedure};
+use crate::mirror::{A, Actor, B, Crew, Outcome, ensure};
+use crate::procedures::{Interruption, Procedure, procedure};
+use crate::world::World;
 
 pub(crate) const PEOPLE: &str = "people";
 const PARTITIONS: i32 = 2;
@@ -81,15 +84,11 @@ impl Course<'_, '_> {
         self.repeat("erasure", |world| {
             let acked = Vec::from_iter(ledger.lock().acked.values().filter(|it| it.key == key).cloned());
             *doomed.lock() = acked;
-            let connection = world.connection();
-            Some(procedure(async move {
-                let mut brokers = Brokers::reach(&connection).await?;
-                let keys = BTreeSet::from([key.to_string().into_bytes()]);
-                let mut erasing = Erasing::begin(&mut brokers, PEOPLE, keys).await?;
-                erasing.count(&mut brokers, &mut ()).await?;
-                erasing.store(&mut brokers, &mut ()).await
-            }))
+            Some(erasure(world, key))
         })?;
+        if self.has(Feature::Mirror) && site == A {
+            self.erase_in_standby(key)?;
+        }
         let sent = ledger.lock().sent;
         ledger.lock().spared_from.insert(key, sent);
         // These faults hit the rewrites. A broker that is cut off can't know of the request until they end.
@@ -97,9 +96,31 @@ impl Course<'_, '_> {
         self.calm()?;
         let doomed = doomed.into_inner().into_iter().map(|it| Bytes::from(it.value));
         ledger.lock().doomed.extend(doomed);
+        if self.has(Feature::Mirror) {
+            // A copy back stops at a key that only the source has.
+            self.sites.wait("LIVE", "the key has later records", |_| {
+                let ledger = ledger.lock();
+                let later = ledger.acked.range(sent..).filter(|(_, it)| it.key == key);
+                BTreeSet::from_iter(later.map(|(_, it)| it.place.0)) == BTreeSet::from_iter(0..PARTITIONS)
+            })?;
+        }
         drop(writer);
         self.acted.entry(PEOPLE).or_default().set(Feature::Erase, true);
         Ok(())
+    }
+
+    fn erase_in_standby(&mut self, key: u64) -> Outcome {
+        // A broker of the source that is cut off would still hand the records to the mirror.
+        self.calm()?;
+        self.sites.wait("LIVE", "the standby has the people", |sites| {
+            sites.image(B).topic(PEOPLE).is_some()
+        })?;
+        self.home = B;
+        self.stir();
+        let erased = self.repeat("erasure", |world| Some(erasure(world, key)));
+        self.home = A;
+        self.acted.entry(PEOPLE).or_default().set(Feature::Mirror, true);
+        erased
     }
 
     /// Starts a consumer that reads the topic again and again, from any replica.
@@ -197,6 +218,17 @@ impl Course<'_, '_> {
         self.acted.entry(PEOPLE).or_default().set(Feature::Bucket, true);
         Ok(())
     }
+}
+
+fn erasure(world: &mut World, key: u64) -> Procedure<u64> {
+    let connection = world.connection();
+    procedure(async move {
+        let mut brokers = Brokers::reach(&connection).await?;
+        let keys = BTreeSet::from([key.to_string().into_bytes()]);
+        let mut erasing = Erasing::begin(&mut brokers, PEOPLE, keys).await?;
+        erasing.count(&mut brokers, &mut ()).await?;
+        erasing.store(&mut brokers, &mut ()).await
+    })
 }
 
 /// All values in a file of any format. They have the same length.

@@ -40,7 +40,7 @@ impl Scenario {
             ..FaultPlan::ALL
         };
         // It is drawn last, so that the recorded seeds keep their other features and faults.
-        features.set(Feature::Erase, !features.has(Feature::Mirror) && dice.random_bool(0.5));
+        features.set(Feature::Erase, dice.random_bool(0.5));
         Self {
             workload: Workload::Combined(features),
             partitions: 2,

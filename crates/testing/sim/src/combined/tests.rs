@@ -36,7 +36,10 @@ fn seeds_that_found_faults_keep_the_promises() {
     // In 2554, a mirror wrote a marker that its source never had.
     // In 450, a standby kept a removed offset, because the source had the table only in its tier.
     for seed in [122, 450, 1613, 2471, 2554] {
-        assert_kept(seed, &run(Scenario::combined(seed), 60));
+        // None of them erased beside a mirror.
+        let scenario = Scenario::combined(seed);
+        let erases = scenario.has(Feature::Erase) && !scenario.has(Mirror);
+        assert_kept(seed, &run(scenario.with(Feature::Erase, erases), 60));
     }
 }
 
@@ -57,6 +60,15 @@ fn erased_records_leave_every_disk_and_the_bucket() {
     let report = run(scenario, 60);
     assert_kept(scenario.seed, &report);
     assert!(report.faults.contains_key("erased bucket"), "{:?}", report.faults);
+}
+
+#[test]
+fn erased_records_leave_a_standby_too() {
+    start_log();
+    let scenario = nth_with(0, &[Feature::Erase, Mirror], &[Bucket, Undo]);
+    let report = run(scenario, 60);
+    assert_kept(scenario.seed, &report);
+    assert!(report.pairs["mirror and erase"] > 0, "{:?}", report.pairs);
 }
 
 #[test]
