@@ -14,7 +14,7 @@ use types::{ErrorCode, TopicId};
 
 use super::requests::request_name;
 use super::{ApiError, ControlContext, ControlDefaults, Decision, decide_one};
-use crate::image::MetadataImage;
+use crate::image::{ConfigResource, MetadataImage};
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{
@@ -191,7 +191,28 @@ impl<'a> Permissions<'a> {
             ConfigResourceType::Group => Resource::group(&item.resource_name),
             _ => Resource::CLUSTER,
         };
-        self.check(Operation::AlterConfigs, resource)
+        self.check(Operation::AlterConfigs, resource)?;
+        match resource.resource_type {
+            ResourceType::Group => self.check_dead_letters(item),
+            _ => Ok(()),
+        }
+    }
+
+    /// Brokers write dead letters without a client. So the client that chooses their topic must be able to write to it, or
+    /// to open it for them.
+    fn check_dead_letters(&mut self, item: &AlterConfigsItem) -> Result<(), ApiError> {
+        const KEY: &str = "errors.deadletterqueue.topic.name";
+        let group = ConfigResource::Group(item.resource_name.clone());
+        let present = self.image.config(&group).get(KEY);
+        let named = item.alterations.iter().find(|it| it.key == KEY);
+        let named = named.and_then(|it| it.value.as_ref()).filter(|it| Some(*it) != present);
+        let name = named.map_or("", |name| name.trim());
+        if name.is_empty() || self.allows(Operation::AlterConfigs, Resource::topic(name)) {
+            return Ok(());
+        }
+        let message = format!("Topic authorization failed. {KEY} needs Write or AlterConfigs on that topic.");
+        self.check(Operation::Write, Resource::topic(name))
+            .map_err(|error| ApiError::new(error.code, message))
     }
 
     fn verdict(&self, operation: Operation, resource: Resource<'_>) -> access::Verdict<'a> {

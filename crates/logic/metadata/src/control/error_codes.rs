@@ -25,7 +25,7 @@ impl AlterConfigsError {
             Self::UnknownTopic(_) => ErrorCode::UnknownTopicOrPartition,
             Self::InvalidTopic(_) => ErrorCode::InvalidTopicException,
             Self::InvalidConfig(_) => ErrorCode::InvalidConfig,
-            Self::Policy(_) => ErrorCode::PolicyViolation,
+            Self::Policy(_) | Self::TooManyGroups => ErrorCode::PolicyViolation,
         }
     }
 }

@@ -20,6 +20,10 @@ use crate::schemas;
 
 /// The maximum length of a configuration value, in bytes, as in Kafka's records.
 const MAX_VALUE_BYTES: usize = 32_767;
+/// The memory for the settings of all groups, on each node. A client can name any number of groups, which needn't exist.
+const GROUPS_BYTES_MAX: usize = 32 << 20;
+/// The memory for a group's settings beside their text.
+const GROUP_BYTES: usize = 640;
 
 /// Why the configuration of a resource can't change.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -42,6 +46,9 @@ pub enum AlterConfigsError {
     /// An invalid key or value.
     #[error("{0}")]
     InvalidConfig(String),
+    /// The settings of all groups have reached their limit.
+    #[error("the cluster stores too many settings of groups: delete those of groups that are no longer used")]
+    TooManyGroups,
     /// A policy forbids the change.
     #[error(transparent)]
     Policy(#[from] PolicyViolation),
@@ -60,10 +67,11 @@ pub fn alter_configs(
     // metadata with the records of the earlier resources applied.
     let mut so_far = image.clone();
     let mut policies = PolicyCheck::new(image, context.defaults);
-    let mut seen = BTreeSet::new();
+    let (mut seen, mut groups_bytes) = (BTreeSet::new(), None);
     for item in &request.resources {
         let decided = if seen.insert((item.resource_type, item.resource_name.clone())) {
-            check_node(image, item, &request.controller_ids).and_then(|()| alter(&so_far, item, &mut policies, context))
+            check_node(image, item, &request.controller_ids)
+                .and_then(|()| alter(&so_far, item, &mut policies, &mut groups_bytes, context))
         } else {
             Err(AlterConfigsError::Invalid("the resource is named twice".to_owned()))
         };
@@ -100,10 +108,12 @@ fn check_node(image: &MetadataImage, item: &AlterConfigsItem, controllers: &[i32
     }
 }
 
+/// `groups_bytes` is summed once for each request.
 fn alter(
     image: &MetadataImage,
     item: &AlterConfigsItem,
     policies: &mut PolicyCheck<'_>,
+    groups_bytes: &mut Option<usize>,
     context: &ControlContext<'_>,
 ) -> Result<Vec<MetadataRecord>, AlterConfigsError> {
     let (resource, after) = altered(image, item, context.config_rules)?;
@@ -128,12 +138,29 @@ fn alter(
             let _fits = changed.replay_all(&records);
             policies.admit_defaults(&changed)?;
         }
-        ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {}
+        ConfigResource::Group(_) => {
+            let all = || image.configs().map(|(resource, map)| group_bytes(resource, map)).sum();
+            let total = groups_bytes.get_or_insert_with(all);
+            let changed = *total - group_bytes(&resource, before) + group_bytes(&resource, &after);
+            if changed > GROUPS_BYTES_MAX.max(*total) {
+                return Err(AlterConfigsError::TooManyGroups);
+            }
+            *total = changed;
+        }
+        ConfigResource::ClientMetrics(_) => {}
     }
     if let ConfigResource::Broker(id) = resource {
         records.extend(service::elections(image, id, &records, context.defaults));
     }
     Ok(records)
+}
+
+fn group_bytes(resource: &ConfigResource, configs: &ConfigMap) -> usize {
+    let (ConfigResource::Group(id), false) = (resource, configs.is_empty()) else {
+        return 0;
+    };
+    let texts = configs.iter().map(|(key, value)| key.len() + value.len());
+    GROUP_BYTES + id.len() + texts.sum::<usize>()
 }
 
 /// Validates a change, and returns the resource with its new configuration. A broker also calls this to check changes

@@ -5,6 +5,7 @@ use types::ErrorCode;
 
 use super::cluster::Cluster;
 use crate::control::authorize_voter_change;
+use crate::image::{ConfigResource, config_record};
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::*;
@@ -315,4 +316,54 @@ fn stored_groups_need_alter_a_finished_upgrade_and_valid_names() {
     assert_eq!(cluster.image.acls().memberships().of("ann").names(), ["a"]);
     let refusal = Cluster::at(crate::levels::Level::OLDEST, 1).request(one("a"));
     assert!(refusal.error_message.contains("finished upgrade"));
+}
+
+#[test]
+fn a_group_gets_only_a_dead_letter_topic_that_the_client_controls() {
+    let mut cluster = secured();
+    let Request::CreateAcls(mut on_group) = allow(Operation::All, "g") else {
+        unreachable!()
+    };
+    on_group.acls[0].resource_type = 3;
+    for acl in [
+        Request::CreateAcls(on_group),
+        allow(Operation::Read, "dlq.read"),
+        allow(Operation::Write, "dlq.written"),
+        allow(Operation::AlterConfigs, "dlq.managed"),
+    ] {
+        assert_eq!(codes(&mut cluster, "root", acl), [0]);
+    }
+    let key = "errors.deadletterqueue.topic.name";
+    for (user, topic, expected) in [
+        ("ann", "dlq.read", 29),
+        ("ann", " dlq.other", 29),
+        ("ann", "dlq.written", 0),
+        ("ann", "dlq.managed", 0),
+        ("root", "dlq.other", 0),
+        ("ann", "dlq.other", 0),
+        ("ann", "", 0),
+        ("ann", "dlq.other", 29),
+    ] {
+        let request = set(&[(ConfigResourceType::Group, "g", key, topic)]);
+        assert_eq!(codes(&mut cluster, user, request), [expected], "{user} {topic}");
+    }
+}
+
+#[test]
+fn the_settings_of_all_groups_are_bounded() {
+    let (mut cluster, key) = (secured(), "share.auto.offset.reset");
+    let name = |number: usize| number.to_string() + &"g".repeat(32_000);
+    for number in 0..1_000 {
+        let record = config_record(&ConfigResource::Group(name(number)), key, Some("earliest"));
+        cluster.image.replay(&record).unwrap();
+    }
+    let mut change = |numbers: std::ops::Range<usize>| {
+        let names = Vec::from_iter(numbers.map(name));
+        let entries = names.iter().map(|it| (ConfigResourceType::Group, &**it, key, "latest"));
+        codes(&mut cluster, "root", set(&Vec::from_iter(entries)))
+    };
+    let refused = i32::from(ErrorCode::PolicyViolation.code());
+    let added = change(1_000..1_040);
+    assert_eq!((added[0], added[39]), (0, refused));
+    assert_eq!(change(0..1), [0]);
 }
