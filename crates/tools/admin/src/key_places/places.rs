@@ -53,9 +53,18 @@ impl KeyPlaces {
 
     /// The partitioner that has placed nine tenths of the keys, or else Java's.
     pub fn partitioner(&self) -> Partitioner {
+        self.evident_partitioner().unwrap_or(Partitioner::Murmur2)
+    }
+
+    /// Whether an unread partition may have the key, and nothing shows where the topic's producers would put it.
+    pub fn is_guess(&self, key: &[u8]) -> bool {
+        !self.unread.is_empty() && self.holders(key).is_empty() && self.evident_partitioner().is_none()
+    }
+
+    fn evident_partitioner(&self) -> Option<Partitioner> {
         let mut all = Partitioner::ALL.into_iter().zip(self.fits);
         let evident = all.find(|(_, fits)| *fits >= EVIDENCE_MIN && *fits * 10 >= self.keys.len() * 9);
-        evident.map_or(Partitioner::Murmur2, |(partitioner, _)| partitioner)
+        evident.map(|(partitioner, _)| partitioner)
     }
 
     /// The partition that a partitioner chooses in this topic.
@@ -118,6 +127,7 @@ mod tests {
         (places.unread, places.trouble) = (BTreeSet::from([2]), Some("offline".to_owned()));
         assert_eq!(chosen(&places), (vec![0, 1, 2], Some(0)));
         assert!(places.doubt().unwrap().starts_with("1 of 3"));
+        assert!(!places.is_guess(KEY) && places.is_guess(b"other"));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::key_places::{Effort, KeyPlaces, Partitioner, survey};
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use terminal::output::note;
 use tokio::runtime::Runtime;
 
@@ -53,6 +53,24 @@ impl<'a> Tombstones<'a> {
             Some((places, read_at)) if read_at.elapsed() < SURVEY_AGE_MAX => (places, read_at),
             _ => (self.read_places()?, Instant::now()),
         };
+        if let Some(doubt) = places.doubt() {
+            // The command's own values show where its tombstones belong.
+            if places.is_guess(key) && !self.has_written_keys.get() {
+                bail!(
+                    "the tombstone wasn't sent, because it could miss its key: {doubt}\n\
+                     Give --partition, or the producers' partitioner: -X partitioner=murmur2_random for Java's client and \
+                     this command, or consistent_random for librdkafka."
+                );
+            }
+            static WARNING: Once = Once::new();
+            WARNING.call_once(|| {
+                note(&format!(
+                    "warning: a tombstone may miss its key, because {doubt}\n\
+                     Keys that weren't found are placed by {}. To choose yourself, give --partition or -X partitioner=NAME.",
+                    places.partitioner()
+                ));
+            });
+        }
         let own = places.chosen_by(Partitioner::Murmur2, key);
         let mut partitions = places.for_tombstone(key);
         if self.has_written_keys.get() {
@@ -68,14 +86,6 @@ impl<'a> Tombstones<'a> {
 
     fn read_places(&self) -> Result<KeyPlaces> {
         let read = async { survey(&mut Brokers::reach(self.connection).await?, self.topic, EFFORT).await };
-        let places = self.runtime.block_on(read).context("looking for the tombstone's key")?;
-        if let Some(doubt) = places.doubt() {
-            note(&format!(
-                "warning: a tombstone may miss its key, because {doubt}\n\
-                 Keys that weren't found are placed by {}. To choose yourself, give --partition or -X partitioner=NAME.",
-                places.partitioner()
-            ));
-        }
-        Ok(places)
+        self.runtime.block_on(read).context("looking for the tombstone's key")
     }
 }

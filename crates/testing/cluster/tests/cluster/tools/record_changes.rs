@@ -64,6 +64,30 @@ fn a_tombstone_goes_to_each_partition_with_its_key() {
 }
 
 #[test]
+fn a_writer_that_cannot_read_must_say_where_its_tombstone_goes() {
+    let cluster = ClusterBuilder::new(1)
+        .property(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
+        .property("allow.everyone.if.no.acl.found", "true")
+        .start()
+        .unwrap();
+    let topic = TopicSpec::new("t", 3, 1).config("cleanup.policy", "compact");
+    cluster.create_topic(&topic).unwrap();
+    run(&cluster, "acl allow ANONYMOUS write --topic t").unwrap();
+    run(&cluster, "produce t -k : -X partitioner=consistent_random c7:v").unwrap();
+    let refusal = run(&cluster, "produce t --tombstone c7").unwrap_err();
+    assert!(refusal.contains("could miss its key"), "{refusal}");
+    run(&cluster, "produce t -X partitioner=consistent_random --tombstone c7").unwrap();
+    run(&cluster, "produce t -k : -Z c1:v c1:").unwrap();
+    run(&cluster, "acl allow ANONYMOUS read --topic t").unwrap();
+    let all = records(&cluster, "t");
+    let places = BTreeSet::from_iter(all.iter().map(|it| format!("{} in {}", it["key"], it["partition"])));
+    assert_eq!((all.len(), places.len()), (4, 2), "{all:?}");
+}
+
+#[test]
 fn a_dead_letter_is_sent_again_and_its_topic_is_emptied() {
     let cluster = ClusterBuilder::new(1).start().unwrap();
     cluster.create_topic(&TopicSpec::new("dead", 2, 1)).unwrap();
