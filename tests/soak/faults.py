@@ -1,5 +1,6 @@
 """The faults and the operator's tasks. Each returns when it is over, which may be before the cluster has recovered."""
 
+import math
 import random
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
@@ -12,6 +13,7 @@ from story import Story
 
 OUTAGE_SECONDS = 20
 POWERLESS_SECONDS = 5
+# After a power cut, two nodes get this long to recover their logs and to take writes.
 MAJORITY_SECONDS = 120
 # A replica that catches up takes all the CPU or link that it can get, and the disk time that clients leave.
 CATCH_UP = frozenset({"KlammResourceScarce", "KlammUnderReplicated"})
@@ -42,6 +44,7 @@ def kill(nodes: SecuredNodes, _: Story, victim: Node) -> None:
 
 def cut_power(nodes: SecuredNodes, story: Story, victim: Node) -> None:
     """The victim returns only when the other two take writes again, because a majority must be enough."""
+    story.serving_since = math.inf
     nodes.cut_power()
     nodes.lab.pause(POWERLESS_SECONDS)
     began = story.now()
@@ -49,6 +52,7 @@ def cut_power(nodes: SecuredNodes, story: Story, victim: Node) -> None:
         if node is not victim:
             nodes.start_node(node)
     seconds = nodes.lab.time_until(lambda: story.written_at > began, MAJORITY_SECONDS)
+    story.serving_since = story.now()
     if seconds is None:
         story.fail(f"after a power cut, the nodes take no writes without node {victim.id} for {MAJORITY_SECONDS} s")
     else:

@@ -9,7 +9,6 @@ from typing import NamedTuple
 
 from lab import MB, Aborted, Lab
 from people import COMPACTED, ORDINARY, PARTITIONS
-from plan import STEADY_DISK_SHARE
 from secured import KERBEROS_USER, SecuredNodes
 from story import Span, Story
 from write_waits import REFILL, WriteWaits
@@ -17,7 +16,7 @@ from write_waits import REFILL, WriteWaits
 SCHEMA = '{"type":"record","name":"Payment","fields":[{"name":"id","type":"long"}]}'
 # The longest time without progress, in seconds, while there is no fault. Groups may wait for the session or the lock of a member.
 WAITS_MAX = {"write": 20, "transaction": 20, "read": 60, "queue": 90}
-# A fault leaves two nodes, which must go on. After a power cut, two nodes return within seconds.
+# While two nodes run, they must go on.
 FAULT_SECONDS_MAX = 60
 # Java reports a failed transaction up to this long after the fault.
 AFTERMATH_SECONDS = 60
@@ -50,7 +49,7 @@ TOPICS = [
 class Phase(NamedTuple):
     name: str
     seconds: int
-    # As a multiple of the steady rate. The disks take 2.
+    # As a multiple of the steady rate, which takes half of the disks' rate.
     rate: float
 
 
@@ -133,10 +132,10 @@ class Load:
             story.measure("latency", name, sample[name])
         # `write-wait` counts from the sample before the write, so it is up to one interval too long.
         longest = max(sample.get("longest", 0) / 1000, sample["write-wait"] - SAMPLE_SECONDS)
-        self._write_waits.add(longest, self.phase.name, self.phase.rate * STEADY_DISK_SHARE)
+        self._write_waits.add(longest, self.phase.name, story.plan.disk_share(self.phase.rate))
         for name, limit in WAITS_MAX.items():
             story.measure("waits", name, sample[f"{name}-wait"])
-            wait = sample[f"{name}-wait"]
+            wait = min(sample[f"{name}-wait"], story.now() - story.serving_since)
             is_calm = story.since_fault() > limit
             if wait <= limit + (0 if is_calm else FAULT_SECONDS_MAX):
                 self._stalled.discard(name)

@@ -14,10 +14,8 @@ BACKUP_SECONDS = 2 * 3600
 BACKUP_COPIES = 2
 # The file system of the bucket shrinks the streams' records to about a twentieth. The other topics shrink less.
 BACKUP_COMPRESSION = 10
-# A disk gets so many bytes for each byte of the clients, because each sync also writes to the node's journal or to that of ext4.
-WRITE_AMPLIFICATION = 1.5
-# The share of a disk's rate that the steady load takes.
-STEADY_DISK_SHARE = 0.5
+# The syncs add about so many bytes a second to a disk's load, whatever the clients' rate. Most go to the journal of ext4.
+SYNC_RATE = 6 * MB
 # Quiet phases and faults lower the mean rate. With the default rate, this share is 50 GB in 90 minutes.
 EXPECTED_SHARE = 0.76
 
@@ -30,7 +28,11 @@ class Plan:
     cores: float
 
     def disk_rate(self) -> int:
-        return round(self.steady_rate * WRITE_AMPLIFICATION / STEADY_DISK_SHARE)
+        return 2 * (self.steady_rate + SYNC_RATE)
+
+    def disk_share(self, multiple: float) -> float:
+        """What this multiple of the steady load takes of a disk's rate."""
+        return (multiple * self.steady_rate + SYNC_RATE) / self.disk_rate()
 
     def backup_bytes(self) -> int:
         return min(self.seconds, BACKUP_SECONDS) * self.steady_rate * BACKUP_COPIES

@@ -67,6 +67,8 @@ class Story:
         self.longest_waits: dict[Period, float] = {}
         # Each partition that had a record to write at this time has since acknowledged one.
         self.written_at = 0.0
+        # The end of the last time in which no majority ran. A stall counts from here.
+        self.serving_since = 0.0
         self.ended_at = math.inf
         self._began = monotonic()
         self._lock = threading.Lock()
