@@ -112,6 +112,7 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
         has_seen_lost_metadata: false,
         synced_topics: synced_topics(found),
         synced_broker_epoch: found.synced_epoch.map(|epoch| epoch.0),
+        returned_partitions: found.returned_partitions.iter().map(|id| (*id).into()).collect(),
     }
 }
 

@@ -54,6 +54,7 @@ impl LogManager {
         });
         let mut found = FoundLogs::default();
         let (mut epochs, mut synced_logs, mut twice) = (Vec::new(), Vec::new(), HashSet::new());
+        let mut epoch_of = vec![None; self.directories.len()];
         self.in_each(|at, _, _| {
             let Some(loaded) = directories.get_mut(at).and_then(Option::take) else {
                 return Ok(());
@@ -63,6 +64,7 @@ impl LogManager {
             // The same holds if a data directory has no incarnation file (its record of the last registration).
             found.unclean |= loaded.synced_only;
             epochs.push(loaded.previous_epoch);
+            epoch_of[at] = loaded.previous_epoch;
             found.unclean_partitions.extend(loaded.unclean_partitions);
             found.synced_partitions.extend(loaded.synced_without_log);
             synced_logs.push((loaded.previous_epoch, loaded.synced_logs));
@@ -97,6 +99,14 @@ impl LogManager {
             found.synced_epoch = epochs.iter().copied().max().flatten();
             synced_logs.retain(|(epoch, _)| *epoch == found.synced_epoch);
             found.synced_partitions.clear();
+            for (id, log) in &found.logs {
+                let (topic, partition) = (log.topic.clone(), id.partition);
+                let is_older = epoch_of[log.directory].is_some_and(|epoch| Some(epoch) < found.synced_epoch);
+                if is_older && !twice.contains(&TopicPartition { topic, partition }) {
+                    found.returned_partitions.push(*id);
+                }
+            }
+            found.returned_partitions.sort_unstable();
         }
         found
             .synced_partitions

@@ -79,6 +79,8 @@ pub struct FoundLogs {
     pub previous_epoch: Option<BrokerEpoch>,
     /// Otherwise the newest one. `synced_partitions` then has only logs from the directories that store it.
     pub synced_epoch: Option<BrokerEpoch>,
+    /// The partitions whose only log is in a directory that stores an older one.
+    pub returned_partitions: Vec<TopicIdPartition>,
 }
 
 /// The data directories of this broker, addressed by their index in `log.dirs`.

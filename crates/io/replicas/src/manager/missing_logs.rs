@@ -32,6 +32,7 @@ impl ReplicaManager {
             return;
         }
         self.warn_of_missing_logs(image);
+        self.warn_of_outdated_logs(image);
         if !bugs::is_planted(bugs::Bug::LostLogCountsAsClean) {
             for id in self.without_log(image) {
                 self.table.lock().replace(id, Replica::Lost);
@@ -68,6 +69,25 @@ impl ReplicaManager {
                 hint = "check that all disks are mounted",
                 effect = "the partitions start empty",
                 "logs are missing and have no other replica"
+            );
+        }
+    }
+
+    fn warn_of_outdated_logs(&self, image: &MetadataImage) {
+        let name = |id: TopicIdPartition| {
+            let (topic, partition) = (image.topic_by_id(id.topic_id)?, image.partition(id)?);
+            let is_outdated = partition.replicas.contains(&self.shared.local) && partition.has_only_outdated_logs();
+            is_outdated.then(|| format!("{}/{}", topic.name, id.partition))
+        };
+        let outdated = Vec::from_iter(image.leaderless_partitions().filter_map(name));
+        if !outdated.is_empty() {
+            tracing::warn!(
+                partition_count = outdated.len(),
+                examples = first(&outdated),
+                effect = "the partitions stay offline, because their last records are in a directory that has gone",
+                hint = "look below the mount point, start with the directory that you want to keep, and run \
+                    `klamm cluster elect --type unclean TOPIC/NUMBER`",
+                "an earlier disk has returned"
             );
         }
     }

@@ -61,8 +61,16 @@ impl PartitionRegistration {
     #[must_use]
     pub fn awaits_log_of(&self, broker: BrokerId) -> bool {
         let is_restoring = self.tier.as_ref().is_some_and(|mark| mark.is_restoring);
-        let is_awaited = |log| log == FormerLog::Doubtful || self.is_returning();
+        let is_awaited = |log| log == FormerLog::Doubtful || self.is_returning() || self.has_only_outdated_logs();
         self.leader.is_none() && !is_restoring && self.former_log(broker).is_some_and(is_awaited)
+    }
+
+    /// Whether the replicas that were eligible last have all returned with an earlier disk.
+    #[must_use]
+    pub fn has_only_outdated_logs(&self) -> bool {
+        let members = &self.former_members;
+        let has_eligible = !self.isr.is_empty() || !self.elr.is_empty();
+        !has_eligible && !members.is_empty() && !members.iter().any(FormerMember::was_eligible_last)
     }
 
     /// Whether the partition hasn't had a leader since its undelete or rescue. Its logs are still as they were inspected.

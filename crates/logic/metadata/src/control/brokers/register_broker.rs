@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
-use types::{BrokerEpoch, BrokerId, TopicIdPartition};
+use types::{BrokerEpoch, BrokerId, DirectoryId, TopicIdPartition};
 
 use crate::control::balance::new_broker_record;
 use crate::control::configs::tiered_topics;
@@ -99,7 +99,8 @@ pub fn register_broker(
     adopted
         .replay_all(&records)
         .map_err(|error| RegisterBrokerError::Invalid(error.to_string()))?;
-    records.extend(leave_leaderships(&adopted, request, &unclean, context));
+    let superseded = superseded_logs(image, request, &requested);
+    records.extend(leave_leaderships(&adopted, request, &unclean, &superseded, context));
     records.extend(unclean_records(image, id.0, |kept| {
         let is_unclean = match &unclean {
             Unclean::All => true,
@@ -249,10 +250,35 @@ fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) ->
         .map_err(|error| RegisterBrokerError::Invalid(error.to_string()))
 }
 
+/// The eligible replicas whose log is from before the last run, while a directory of that run is missing. That happens when
+/// a disk is mounted again over the directory that has taken its place. The records since then are in that directory.
+fn superseded_logs(
+    image: &MetadataImage,
+    request: &RegisterBrokerRequest,
+    requested: &BrokerRegistration,
+) -> BTreeSet<TopicIdPartition> {
+    let is_present = |directory: &DirectoryId| requested.directories.contains(directory);
+    let last = image.broker(requested.id);
+    let Some(last) = last.filter(|last| !last.directories.iter().all(is_present)) else {
+        return BTreeSet::new();
+    };
+    let newest = request.previous_broker_epoch.or(request.synced_broker_epoch);
+    let are_all_older = !last.directories.iter().any(is_present) && newest.is_some_and(|epoch| epoch < last.epoch.0);
+    let mut logs: BTreeSet<_> = if are_all_older {
+        image.partitions_of(last.id).collect()
+    } else {
+        let returned = request.returned_partitions.iter();
+        returned.filter_map(|id| TopicIdPartition::try_from(id).ok()).collect()
+    };
+    logs.retain(|id| image.partition(*id).is_some_and(|it| it.is_eligible(last.id)));
+    logs
+}
+
 fn leave_leaderships(
     image: &MetadataImage,
     request: &RegisterBrokerRequest,
     unclean: &Unclean,
+    superseded: &BTreeSet<TopicIdPartition>,
     context: &ControlContext<'_>,
 ) -> Vec<MetadataRecord> {
     let id = BrokerId(request.broker_id);
@@ -267,6 +293,7 @@ fn leave_leaderships(
     let has_proof = !is_doubtful
         || (!request.has_seen_lost_metadata && registered.is_some() && request.synced_broker_epoch == registered);
     let log_of = |partition: TopicIdPartition| match synced.get(&partition.topic_id) {
+        _ if superseded.contains(&partition) => FormerLog::Outdated,
         Some(indexes) if has_proof && indexes.contains(&partition.partition.0) => FormerLog::Synced,
         _ if is_doubtful => FormerLog::Doubtful,
         // The undelete has synced the log, and no leader has added to it.

@@ -5,7 +5,7 @@
 //! - Without one, no eligible replica may be left, and *every* member of the last known ELR must have reported. An absent member
 //!   could be the only replica with some acknowledged records. The last known ELR then holds all replicas (META-12).
 //! - A missing disk isn't an empty one. It may have the only copy of the last committed records, so without a witness the
-//!   partition waits for it, or for an unclean election.
+//!   partition waits for it, or for an unclean election. An earlier disk that returns in its place doesn't end the wait.
 
 use std::collections::BTreeMap;
 
@@ -121,8 +121,8 @@ fn waits_for_disk(image: &MetadataImage, id: TopicIdPartition, reports: &[&LogEn
     };
     let own_min_isr = image.topic_config(&topic.name).get(MIN_INSYNC_REPLICAS);
     let needs_one_copy = own_min_isr.is_some_and(|value| value.trim() == "1");
-    let has_other_log = reports.iter().any(|report| report.log_end_offset > 0);
-    reports.iter().any(|report| is_missing(report))
+    let has_other_log = reports.len() > 1 && reports.iter().any(|report| report.log_end_offset > 0);
+    (reports.iter().any(|report| is_missing(report)) || partition.has_only_outdated_logs())
         && !partition.has_complete_log()
         && !(needs_one_copy && has_other_log)
 }

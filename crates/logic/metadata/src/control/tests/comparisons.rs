@@ -231,3 +231,43 @@ fn a_log_on_an_intact_disk_is_a_witness_beside_a_missing_disk() {
         assert_eq!(compare(&mut cluster, id, &reports), leader, "{age}");
     }
 }
+
+/// Starts broker 1 with these directories. `newest` is the highest broker epoch in them.
+fn start_on(cluster: &mut Cluster, directories: &[u8], newest: Option<i64>, returned: Option<TopicIdPartition>) -> i64 {
+    let request = proto::RegisterBrokerRequest {
+        unclean_shutdown: true,
+        directory_ids: directories.iter().map(|id| vec![*id; 16].into()).collect(),
+        previous_broker_epoch: newest.filter(|_| directories.len() == 1),
+        synced_broker_epoch: newest.filter(|_| directories.len() > 1),
+        returned_partitions: Vec::from_iter(returned.map(Into::into)),
+        ..cluster.registration(1)
+    };
+    assert_eq!(cluster.request(Request::RegisterBroker(request)).error_code, 0);
+    cluster.unfence(1);
+    cluster.epoch(1)
+}
+
+#[test]
+fn a_disk_that_returns_after_its_loss_was_accepted_does_not_replace_the_later_records() {
+    for (has_second_disk, is_accepted) in [(false, false), (false, true), (true, false), (true, true)] {
+        let with = |disk| Vec::from_iter([disk].into_iter().chain(has_second_disk.then_some(9)));
+        let mut cluster = Cluster::with_brokers(1, 1);
+        let first = start_on(&mut cluster, &with(7), None, None);
+        let id = cluster.topic("t", &[1]);
+        cluster.set_config(proto::ConfigResourceType::Topic, "t", "min.insync.replicas", Some("1"));
+        let second = start_on(&mut cluster, &with(8), has_second_disk.then_some(first), None);
+        if is_accepted {
+            let reports = [missing(&cluster, 1)];
+            cluster.elect_with("t", true, item(id, &reports));
+            assert_eq!(cluster.state(id).0, 1);
+        }
+        let newest = if has_second_disk { second } else { first };
+        let third = start_on(&mut cluster, &with(7), Some(newest), has_second_disk.then_some(id));
+        // A further restart proves nothing.
+        start_on(&mut cluster, &with(7), Some(third), None);
+        let reports = [log(&cluster, 1, &[0])];
+        assert_eq!(compare(&mut cluster, id, &reports), if is_accepted { -1 } else { 1 });
+        cluster.elect_with("t", true, item(id, &reports));
+        assert_eq!(cluster.state(id).0, 1);
+    }
+}

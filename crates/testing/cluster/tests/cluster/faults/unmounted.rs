@@ -115,6 +115,16 @@ fn the_only_replica_stays_offline_until_its_disk_is_back_or_the_loss_is_accepted
     run(&cluster, "cluster elect orders/0 --type unclean");
     run(&cluster, "produce orders e");
     assert_eq!(offsets(&cluster).len(), 1);
+
+    // The disk now hides the only copy of that record.
+    cluster.terminate(1).unwrap();
+    mount(&disk);
+    start_all(&mut cluster);
+    let refused = cluster.klamm(&["produce", TOPIC, "x", "--timeout=2s"]).unwrap();
+    assert!(!refused.status.success(), "{refused:?}");
+    wait_for_line(&cluster.nodes()[0], &["an earlier disk has returned", "orders/0"]);
+    run(&cluster, "cluster elect orders/0 --type unclean");
+    assert_eq!(offsets(&cluster), [0, 1, 2, 3]);
 }
 
 #[test]
