@@ -62,6 +62,7 @@ impl MetadataImage {
         DeletionPreview {
             topic_id: self.topic(name).map(|topic| uuid_bytes(topic.id.0)).unwrap_or_default(),
             has_bucket: self.bucket().is_some(),
+            is_mirrored: self.topic(name).is_some_and(|topic| self.is_mirrored(topic.id)),
             ..DeletionPreview::default()
         }
     }

@@ -24,7 +24,7 @@ use crate::groups::TopicPartition;
 use crate::mirrors::{counted, mirrors_by_topic, seconds_text, some_names};
 use crate::partitions::plan_replication_factor;
 use crate::policies;
-use crate::topics::{Deletion, check_room};
+use crate::topics::{Deletion, check_room, mirrored_among};
 
 /// The leaders are asked what retention would delete for this many topics, with one request for each.
 const EXPIRIES_MAX: usize = 20;
@@ -58,8 +58,11 @@ pub async fn prepare(connection: &Connection, files: &Files, prune: bool) -> Res
     }
     let (mut notes, mut caller) = (Vec::new(), Caller::default());
     let is_prunable = |name: &str| !is_listed(name) && files.claims(Section::Topics, name);
-    if observed.state.topics.keys().any(|name| is_prunable(name)) {
-        let mut mirrored = Vec::from_iter(mirrors_by_topic(connection).await.into_keys());
+    let prunable = Vec::from_iter(observed.state.topics.keys().filter(|name| is_prunable(name)).cloned());
+    if !prunable.is_empty() {
+        let mut mirrored = mirrored_among(&mut observed.cluster, prunable).await?;
+        // Release 0.5 tells only in this list.
+        mirrored.extend(mirrors_by_topic(connection).await.into_keys());
         mirrored.retain(|name| is_prunable(name) && observed.state.topics.remove(name).is_some());
         if prune && !mirrored.is_empty() {
             notes.push(format!(

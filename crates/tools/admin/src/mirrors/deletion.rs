@@ -10,6 +10,7 @@ use crate::brokers::Brokers;
 use crate::command_line::CommandLine;
 use crate::connection::Connection;
 use crate::groups::{SHARE, committed_offsets, listed_groups, start_offsets};
+use crate::topics::Deletion;
 
 /// A group's offset in a partition of the topic.
 struct Position {
@@ -20,16 +21,20 @@ struct Position {
 
 /// Fails if a mirror would copy the topic again after its deletion, and groups have committed in it here.
 /// The error has the commands that set their offsets again.
-pub async fn check_no_group_has_moved(connection: &Connection, topic: &str) -> Result<()> {
-    let Some(mirror) = mirrors_by_topic(connection).await.remove(topic) else {
+pub async fn check_no_group_has_moved(connection: &Connection, deletion: &Deletion) -> Result<()> {
+    let topic = deletion.topic.as_str();
+    // Only a user with Describe on the cluster learns the mirror's name.
+    let mirror = mirrors_by_topic(connection).await.remove(topic);
+    if mirror.is_none() && !deletion.is_mirrored {
         return Ok(());
-    };
+    }
     let positions = positions_in(connection, topic).await;
     let mut positions = positions.with_context(|| {
         format!("couldn't check whether groups have moved to the mirrored topic {topic}; --accept-lost-offsets deletes it anyway")
     })?;
     // If the brokers can't tell, every group may have moved.
     if !positions.is_empty()
+        && let Some(mirror) = mirror
         && let Some(moved) = moved_groups(connection, &mirror, topic).await
     {
         positions.retain(|position| moved.contains(&position.group));

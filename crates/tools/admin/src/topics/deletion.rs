@@ -34,6 +34,8 @@ pub struct Deletion {
     pub keep_ms: i64,
     /// Whether the cluster has a bucket, whose copy outlasts a purge.
     pub has_bucket: bool,
+    /// Whether a mirror copies the topic. Controllers of 0.5 don't tell.
+    pub is_mirrored: bool,
     /// The brokers that would discard logs of it at once. Empty until [`check_room`] has run.
     pub without_room: Vec<i32>,
 }
@@ -51,6 +53,7 @@ impl Deletion {
                 exists: id.is_some(),
                 keep_ms: found.keep_ms,
                 has_bucket: found.has_bucket,
+                is_mirrored: found.is_mirrored,
                 without_room: Vec::new(),
             });
         }
@@ -132,6 +135,15 @@ pub async fn check_room(brokers: &mut Brokers, deletions: &mut [Deletion]) -> Ve
         }
     }
     silent
+}
+
+/// The topics among `names` that a mirror copies. Unlike the list of mirrors, this needs only Describe on these topics.
+pub(crate) async fn mirrored_among(cluster: &mut Cluster, names: Vec<String>) -> Result<Vec<String>> {
+    let reply = ask(cluster, "looking for mirrored topics", preview(names.clone())).await?;
+    let previews = names.into_iter().zip(reply.unwrap_or_default().previews);
+    Ok(previews
+        .filter_map(|(name, found)| found.is_mirrored.then_some(name))
+        .collect())
 }
 
 /// False if the cluster has no purge, because it keeps nothing.

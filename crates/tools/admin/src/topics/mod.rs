@@ -20,6 +20,7 @@ mod undeletion;
 
 pub use changes::{add_partitions, creatable_topic, create_topic, delete_topics};
 pub use configs::{MIN_ISR, TopicValues, effective_configs, has_retention_grace, min_isr_of, min_isrs_in};
+pub(crate) use deletion::mirrored_among;
 pub use deletion::{Deletion, check_room};
 pub(crate) use description::DYNAMIC_TOPIC_CONFIG;
 pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics, topics_in};

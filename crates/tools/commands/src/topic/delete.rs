@@ -73,7 +73,7 @@ impl DeleteArgs {
             }
         }
         for deletion in deletions.iter().filter(|it| it.exists && !self.accept_lost_offsets) {
-            check_no_group_has_moved(&self.connection, &deletion.topic).await?;
+            check_no_group_has_moved(&self.connection, deletion).await?;
         }
         let kept = if self.purge {
             deleted_topics(&mut cluster).await?

@@ -213,7 +213,7 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
     let readers = groups.and_then(|groups| Some(groups.of_topic(&name)?.groups));
     let deletion = Deletion::plan(&mut viewer.any_broker().await?, &name).await;
     let mut deletion = deletion.map_err(|error| refused(error, format!("Describe on topic {name}")))?;
-    let unmoved = check_no_group_has_moved(&viewer.connection, &name).await;
+    let unmoved = check_no_group_has_moved(&viewer.connection, &deletion).await;
     unmoved.map_err(|_| {
         Hold::Invalid("Groups may have moved to this mirrored topic, and would lose their offsets. `klamm topic delete` shows how to keep them.".to_owned())
     })?;

@@ -6,7 +6,7 @@ use cluster::wait_until;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 
 use super::clients::ORDERS;
-use super::sites::{STOP, Site, create, nodes, two_sites};
+use super::sites::{STOP, Site, create, nodes, nodes_with_acls, two_sites};
 
 /// A member that has its assignment, and never commits.
 fn member(site: &Site, group: &str, protocol: &str, topic: &str) -> BaseConsumer {
@@ -133,4 +133,21 @@ fn a_mirrored_topic_is_not_deleted_under_a_group_that_has_moved() {
     );
     assert_eq!(new.committed("moved", ORDERS), 2);
     new.run("topic delete orders --accept-lost-offsets");
+}
+
+#[test]
+fn a_user_who_may_not_list_mirrors_neither_prunes_a_mirrored_topic_nor_deletes_it_under_a_group() {
+    let builder = nodes_with_acls(1).property("allow.everyone.if.no.acl.found", "true");
+    let (old, new) = two_sites(&builder.property("super.users", "User:nobody"));
+    old.write(ORDERS, "a b c");
+    new.run("mirror start old --wait");
+    new.commit("moved", ORDERS, 2);
+    let only_nodes = "acls: [{allow: ANONYMOUS, operations: cluster-action, cluster: true}]";
+    new.spawn("apply - --yes --accept-lockout").input(only_nodes).end(0, "");
+    new.refuses("mirror list", "");
+    let prune = new.spawn("apply - --prune --yes --accept-lost-records");
+    prune
+        .input("claims: [orders*]\ntopics: {}")
+        .end(0, "a mirror copies them: orders");
+    new.refuses("topic delete orders --yes", "reset-offsets moved");
 }
