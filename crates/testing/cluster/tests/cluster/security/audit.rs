@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::fs::FileExt as _;
 
 use cluster::ClusterBuilder;
 use serde_json::{Value, json};
@@ -75,8 +76,10 @@ const CHANGES: &[(&str, &str)] = &[
 ];
 /// These need more nodes or disks, or no command sends them. The unit tests of `metadata`, `subjects` and `broker` have them.
 const ELSEWHERE: &str = "ElectLeaders AlterPartitionReassignments UnregisterBroker UpdateFeatures RenewToken ExpireToken \
-    RescueTopic SetTopicAside ChangeErasures ChangeMirror Balance AlterReplicaLogDirs WriteTxnMarkers AddRaftVoter RemoveRaftVoter \
+    RescueTopic SetTopicAside ChangeErasures ChangeMirror Balance WriteTxnMarkers AddRaftVoter RemoveRaftVoter \
     UnregisterController DeleteSchemaVersion DeleteSchemaConfig SetSchemaMode DeleteSchemaMode";
+/// The operation of changes to a broker's logs, which have their own test.
+const OF_LOGS: &str = "AlterReplicaLogDirs";
 
 struct Audited {
     site: Site,
@@ -173,7 +176,8 @@ fn each_change_of_the_manual_has_its_record_also_after_a_crash() {
         .unwrap();
     for row in table.lines().filter(|line| line.starts_with("| ")) {
         for operation in row.split('`').skip(1).step_by(2) {
-            let is_tested = seen.contains(operation) || ELSEWHERE.split(' ').any(|it| it == operation);
+            let is_tested =
+                seen.contains(operation) || operation == OF_LOGS || ELSEWHERE.split(' ').any(|it| it == operation);
             assert!(is_tested, "no command has caused {operation}");
         }
     }
@@ -222,5 +226,93 @@ fn uses_are_summed_and_only_a_named_reader_gets_the_trail() {
     for (kind, status) in [("login", 1), ("failed-login", 2)] {
         let login = of(kind).next().unwrap();
         assert!(login["class_uid"] == 3002 && login["status_id"] == status && login["user"]["name"] == "User:ann");
+    }
+}
+
+#[test]
+fn moved_skipped_and_discarded_logs_and_an_accepted_loss_have_their_records() {
+    let bucket = tempfile::tempdir().unwrap();
+    let mut cluster = ClusterBuilder::separate(1, 1)
+        .property(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
+        .property("super.users", "User:ANONYMOUS")
+        .property("offsets.topic.num.partitions", "1")
+        .property("klamm.log.scrub.interval.ms", "200")
+        .property("klamm.bucket.url", &format!("file://{}", bucket.path().display()))
+        .property("klamm.bucket.copy", "true")
+        .prepare_only()
+        .unwrap();
+    let broker = cluster.node(1).unwrap();
+    let (first, second, plan) = (broker.log_dir(), broker.directory("second"), broker.directory("plan"));
+    cluster.start_all().unwrap();
+    cluster.node(1).unwrap().wait_until_ready(60).unwrap();
+    let mut site = Site(cluster);
+    site.run("topic create t -p 1");
+    site.run("produce t lost");
+    site.says("bucket point", "is complete");
+
+    // The broker returns with two empty disks.
+    site.0.kill9(1).unwrap();
+    let broker = site.0.node(1).unwrap();
+    broker.wipe().unwrap();
+    let both = format!("{},{}", first.display(), second.display());
+    broker.set_property("log.dirs", &both).unwrap();
+    site.0.restart(1).unwrap();
+    site.0.wait_for_brokers(1, 60).unwrap();
+    site.run("cluster elect --all --type unclean");
+    site.comes_to_say("cluster describe", "have lost records");
+    site.run("bucket accept-loss --yes");
+
+    site.run("produce t damaged");
+    let folder = site.0.node(1).unwrap().replica_directory("t-0");
+    let target = if folder.starts_with(&first) { second } else { first };
+    let entry = json!({"topic": "t", "partition": 0, "replicas": [1], "log_dirs": [target]});
+    fs::write(&plan, json!({"version": 1, "partitions": [entry]}).to_string()).unwrap();
+    let options = format!(
+        "--bootstrap-server {} --reassignment-json-file {}",
+        site.0.bootstrap(),
+        plan.display()
+    );
+    site.run(&format!("kafka-reassign-partitions --execute {options}"));
+    let segment = target.join("t-0/00000000000000000000.log");
+    cluster::wait_until("the move", 60, || {
+        Ok((segment.exists() && !folder.exists()).then_some(()))
+    })
+    .unwrap();
+
+    let file = fs::OpenOptions::new().write(true).open(&segment).unwrap();
+    file.write_all_at(b"?", 70).unwrap();
+    site.comes_to_say("cluster describe", "are damaged on broker 1");
+    site.run("log skip t/0");
+
+    for line in [
+        "topic create u -p 1",
+        "topic delete u --yes",
+        "topic create u -p 1",
+        "produce u newer",
+        "topic undelete u --replace",
+    ] {
+        site.run(line);
+    }
+    site.comes_to_say("log list u", "u-0");
+    site.run("log discard u --yes");
+
+    let search = "audit --kind change -o json";
+    site.comes_to_say(search, "discarded logs");
+    let trail: Value = serde_json::from_str(&site.run(search)).unwrap();
+    let all = trail["records"].as_array().unwrap();
+    let records = Vec::from_iter(all.iter().filter(|it| it["api"]["operation"] == OF_LOGS));
+    let texts = [
+        "accepted a loss of records",
+        "moved t-0 to ",
+        "skipped the unreadable records of t-0",
+        "discarded logs that broker 1 had set aside",
+    ];
+    assert_eq!(records.len(), texts.len(), "{records:?}");
+    for (record, text) in records.iter().zip(texts) {
+        let is_it = record["message"].as_str().unwrap().starts_with(text) && record["status_id"] == 1;
+        assert!(is_it && record["actor"]["user"]["name"] == "User:ANONYMOUS", "{record}");
     }
 }
