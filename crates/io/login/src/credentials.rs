@@ -20,6 +20,7 @@ use sasl::SaslError;
 use sasl::scram::{ITERATIONS, ScramCredential, ScramMechanism, token_password};
 use tls::peer_time::own_work;
 
+use crate::decoy::decoy;
 use crate::failure::Failure;
 
 /// Maximum number of cached delegation token credentials. A full cache is cleared.
@@ -123,6 +124,17 @@ impl ScramCredentials {
                 return Ok(mechanism);
             }
             failure = SaslError::WrongPassword.into();
+        }
+        // An unknown user's refusal takes as long as that of a wrong password.
+        if let (Failure::UnknownUser, Some(&mechanism)) = (&failure, mechanisms.first())
+            && let Some(decoy) = decoy(&images(), user, mechanism)
+        {
+            let (turn, password) = (own_work(Arc::clone(&self.hashing).lock_owned()).await, password.clone());
+            let hashing = tokio::task::spawn_blocking(move || {
+                let _turn = turn;
+                decoy.has_password(mechanism, &password)
+            });
+            own_work(hashing).await.map_err(io::Error::from)?;
         }
         Err(failure)
     }

@@ -2,6 +2,7 @@
 
 use metadata::proto::{Finding, FindingKind};
 use rpc::Certificates;
+use types::Clock as _;
 
 use crate::NodeSecurity;
 

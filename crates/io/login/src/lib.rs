@@ -15,8 +15,10 @@
 //!   deleted or replaced.
 //! - LOGIN-5: a panic during a login closes only its connection.
 
+mod clock;
 mod controller_clients;
 mod credentials;
+mod decoy;
 mod exchange;
 mod expiry;
 mod failed_logins;

@@ -12,6 +12,7 @@ use sasl::{Mechanism, SaslError, oauthbearer, plain};
 
 use crate::SecurityError;
 use crate::credentials::Images;
+use crate::decoy::decoy;
 use crate::exchange::Exchange;
 use crate::failure::{Failure, shortened};
 use crate::listener::{Attempt, SecuredListener};
@@ -145,7 +146,18 @@ impl SecuredListener {
             proof.user = first.user.clone();
             proof.identity = image.scram_identity(&first.user, mechanism).cloned();
             proof.is_provisional = self.scram.is_provisional(&image, &first.user);
-            self.scram.of_user(&image, &first.user, mechanism)?.clone()
+            // Each login computes the decoy, so that all take the same time.
+            let decoy = decoy(&image, &first.user, mechanism);
+            match (self.scram.of_user(&image, &first.user, mechanism), decoy) {
+                (Err(failure), Some(decoy)) => {
+                    let challenge = first.challenge(mechanism, &decoy, &scram_nonce());
+                    exchange.send(&challenge.message, None).await?;
+                    // The log gets the real reason, even if the client leaves now.
+                    drop(exchange.receive().await);
+                    return Err(failure);
+                }
+                (found, _) => found?.clone(),
+            }
         };
         let nonce = scram_nonce();
         let challenge = first.challenge(mechanism, &credential, &nonce);

@@ -14,6 +14,7 @@ use rpc::{GrpcNetwork, NodeLogin};
 use thiserror::Error;
 use types::Clock;
 
+use crate::clock::LoginClock;
 use crate::credentials::{ScramCredentials, derive};
 use crate::failed_logins::FailedLogins;
 use crate::greeting::{self, Greeter};
@@ -44,7 +45,7 @@ pub struct NodeSecurity {
     pub(crate) stores: BTreeMap<String, Stores>,
     pub(crate) followed: Mutex<Followed>,
     /// `None` in the default, which has no certificates.
-    pub(crate) clock: Option<Arc<dyn Clock>>,
+    pub(crate) clock: Option<Arc<LoginClock>>,
     pub(crate) listeners: BTreeMap<String, Arc<SecuredListener>>,
 }
 
@@ -73,9 +74,12 @@ impl NodeSecurity {
     ///
     /// # Errors
     /// The first setting that can't be used.
-    pub async fn start(config: &ServerConfig, clock: &Arc<dyn Clock>) -> Result<Self, SecurityError> {
+    pub async fn start(config: &ServerConfig, machine: &Arc<dyn Clock>) -> Result<Self, SecurityError> {
+        let (machine, cluster) = (Arc::clone(machine), OnceLock::new());
+        let own = Arc::new(LoginClock { machine, cluster });
+        let clock = &(Arc::clone(&own) as Arc<dyn Clock>);
         let mut node = Self {
-            clock: Some(Arc::clone(clock)),
+            clock: Some(own),
             ..Self::default()
         };
         let security = &config.security;
@@ -117,6 +121,15 @@ impl NodeSecurity {
         let greeter = |connector| greeter(connector, secret, &node.failed_logins);
         node.network = GrpcNetwork::with_logins(greeter(to_controllers), greeter(to_brokers));
         Ok(node)
+    }
+
+    /// Lets the cluster's time decide when credentials expire, and date the audit trail's records.
+    pub fn follow_clock(&self, cluster: &Arc<dyn Clock>) {
+        let Some(clock) = &self.clock else { return };
+        clock.cluster.get_or_init(|| Arc::clone(cluster));
+        for server in self.listeners.values().filter_map(|listener| listener.tls.as_ref()) {
+            server.follow(Arc::clone(clock) as _);
+        }
     }
 
     /// The TLS and SASL state of the listener with this name. `None` for a PLAINTEXT listener.

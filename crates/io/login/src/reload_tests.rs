@@ -166,7 +166,10 @@ async fn a_certificate_is_reported_for_two_weeks_before_nodes_refuse_it() {
         (-13, Some(FindingKind::CertificateExpires)),
         (1, Some(FindingKind::CertificateRefused)),
     ] {
-        security.clock = Some(Arc::new(StoppedClock((expiry + days * 86_400) * 1000)));
+        security.clock = Some(Arc::new(crate::clock::LoginClock {
+            machine: Arc::new(StoppedClock((expiry + days * 86_400) * 1000)),
+            cluster: std::sync::OnceLock::new(),
+        }));
         assert_eq!(security.findings().first().map(|it| it.kind()), kind);
     }
 }

@@ -43,6 +43,7 @@ impl<P: Ports> Node<P> {
     ) -> Result<Self, NodeError> {
         let clock = ClusterClock::new(config.node_id, environment.clock);
         environment.clock = Arc::clone(&clock) as _;
+        environment.security.follow_clock(&environment.clock);
         let files = environment.file_system.as_ref();
         let named = directories::checked_cluster(&config, files)?;
         let known = config.cluster_id.clone().or_else(|| named.id().cloned());

@@ -30,7 +30,7 @@ impl ChainChecks {
             return false;
         };
         let now = UnixTime::now();
-        let client = ClientVerifier::new(Arc::clone(&self.0), false).verify_client_cert(leaf, others, now);
+        let client = ClientVerifier::new(Arc::clone(&self.0), false, now).verify_client_cert(leaf, others, now);
         let server = ServerVerifier::new(Arc::clone(&self.0), host.to_owned());
         server.verify_server_cert(leaf, others, &name, &[], now).is_ok() || client.is_ok()
     }

@@ -41,7 +41,7 @@ pub use error::{HandshakeError, TlsError};
 pub use expiry::Expiry;
 pub use handshake::seems_from_node;
 pub use reload::WATCH_INTERVAL;
-pub use server::{Accepted, Server};
+pub use server::{Accepted, Server, TimeSource};
 pub use setup::check_trusts_itself;
 pub use stores::PemStores;
 pub use stream::Stream;

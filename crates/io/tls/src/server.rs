@@ -1,6 +1,8 @@
 //! The TLS side of a listener.
 
-use std::sync::Arc;
+use std::fmt::Debug;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use config::security::{ClientAuth, TlsConfig};
 use rustls::ServerConfig;
@@ -17,7 +19,16 @@ use crate::{Expiry, HandshakeError, Stream, TlsError};
 
 /// Accepts the TLS connections of one listener.
 #[derive(Debug)]
-pub struct Server(Arc<Reloadable>);
+pub struct Server {
+    stores: Arc<Reloadable>,
+    time: OnceLock<Arc<dyn TimeSource>>,
+}
+
+/// The time at which the certificates of peers must be valid.
+pub trait TimeSource: Debug + Send + Sync {
+    /// Milliseconds since 1970.
+    fn now_ms(&self) -> u64;
+}
 
 /// A connection after its handshake.
 #[derive(Debug)]
@@ -46,7 +57,15 @@ impl Server {
                 "a TLS listener needs a keystore",
             ));
         }
-        Ok(Arc::new(Self(Arc::new(Reloadable::new(config)?))))
+        Ok(Arc::new(Self {
+            stores: Arc::new(Reloadable::new(config)?),
+            time: OnceLock::new(),
+        }))
+    }
+
+    /// Replaces the machine's clock. Only the first call counts.
+    pub fn follow(&self, time: Arc<dyn TimeSource>) {
+        self.time.get_or_init(|| time);
     }
 
     /// Runs the server's side of the handshake. The caller must apply its own timeout. Dropping the future closes the
@@ -57,9 +76,12 @@ impl Server {
             announces_node,
         } = Hello::read(&mut tcp).await?;
         let lane = if announces_node { Lane::Nodes } else { Lane::Clients };
-        let reloads = self.0.reloads();
-        let setup = self.0.current();
-        let verifier = Arc::new(ClientVerifier::new(Arc::clone(&setup), announces_node));
+        let reloads = self.stores.reloads();
+        let setup = self.stores.current();
+        let accepted_at = self.time.get().map_or_else(UnixTime::now, |time| {
+            UnixTime::since_unix_epoch(Duration::from_millis(time.now_ms()))
+        });
+        let verifier = Arc::new(ClientVerifier::new(Arc::clone(&setup), announces_node, accepted_at));
         let config = {
             let verifier = Arc::clone(&verifier);
             move || server_config(&setup, verifier, announces_node)
@@ -71,14 +93,14 @@ impl Server {
         };
         let chain = tls.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
         let mut stream = Stream::encrypted(tls);
-        let (purpose, accepted_at) = (verifier.purpose(), UnixTime::now());
+        let purpose = verifier.purpose();
         let verdict = match verifier.verdict() {
-            None if !chain.is_empty() => Some(Ok(verifier.resume(chain.clone(), accepted_at, lane).await?)),
+            None if !chain.is_empty() => Some(Ok(verifier.resume(chain.clone(), lane).await?)),
             verdict => verdict,
         };
         if matches!(verdict, Some(Ok(_))) {
             stream.read_while_trusted(PeerTrust {
-                stores: Arc::clone(&self.0),
+                stores: Arc::clone(&self.stores),
                 checked: reloads,
                 chain,
                 purpose,
@@ -104,35 +126,35 @@ impl Server {
     /// because another program may still be writing it. After an error the old stores stay in use, and the next call
     /// tries again.
     pub fn refresh(&self, config: &TlsConfig) -> Result<bool, TlsError> {
-        self.0.refresh(config)
+        self.stores.refresh(config)
     }
 
     /// Replaces the stores while the node starts. Unlike [`Self::refresh`], it accepts all that [`Self::new`] loads.
     pub fn start_with(&self, config: &TlsConfig) -> Result<(), TlsError> {
-        self.0.start_with(config)
+        self.stores.start_with(config)
     }
 
     /// Checks that [`Self::refresh`] would accept these settings. Blocks on file I/O.
     pub fn check(&self, config: &TlsConfig) -> Result<(), TlsError> {
-        self.0.successor(config, &Sources::read(config)?).map(drop)
+        self.stores.successor(config, &Sources::read(config)?).map(drop)
     }
 
     /// The earliest expiry time of any certificate in the keystore, in Unix seconds.
     #[must_use]
     pub fn expires_at(&self) -> i64 {
-        self.0.current().keystore.expires_at()
+        self.stores.current().keystore.expires_at()
     }
 
     /// The certificates that are outside their dates at `now_ms`, or expire soon.
     #[must_use]
     pub fn expiry(&self, now_ms: i64) -> Option<Expiry> {
-        self.0.current().expiry(now_ms)
+        self.stores.current().expiry(now_ms)
     }
 
     /// Warnings about unsupported protocols and cipher suites, and about certificates that are invalid or expire soon.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        let setup = self.0.current();
+        let setup = self.stores.current();
         [setup.suites.warnings.clone(), setup.keystore.warnings(UnixTime::now())].concat()
     }
 }

@@ -209,6 +209,38 @@ async fn an_unknown_user_and_a_wrong_password_get_the_same_text() {
     assert_eq!(node.log_in("B", &user("nobody")).await.unwrap_err(), wrong);
 }
 
+/// The salt and the iterations in the server's first message.
+async fn challenge(node: &Node, user: &str) -> (Vec<u8>, String) {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    let (mut near, far) = socket_pair().await;
+    let ask = async move {
+        // After version 0 of SaslHandshake, the messages are bare frames.
+        let handshake = b"\0\x11\0\0\0\0\0\0\xff\xff\0\x0dSCRAM-SHA-256".to_vec();
+        let mut answer = Vec::new();
+        for frame in [handshake, format!("n,,n={user},r=nonce").into_bytes()] {
+            near.write_u32(frame.len() as u32).await.unwrap();
+            near.write_all(&frame).await.unwrap();
+            answer = vec![0; near.read_u32().await.expect("the login was refused early") as usize];
+            near.read_exact(&mut answer).await.unwrap();
+        }
+        String::from_utf8(answer).unwrap()
+    };
+    let message = tokio::join!(ask, node.accept("B", far)).0;
+    let (salt, iterations) = message.split_once(",s=").unwrap().1.split_once(",i=").unwrap();
+    (STANDARD.decode(salt).unwrap(), iterations.to_owned())
+}
+
+#[tokio::test]
+async fn an_unknown_user_gets_a_steady_challenge_like_that_of_a_real_one() {
+    let [one, two] = [Node::blank("").await.in_cluster(), Node::blank("").await.in_cluster()];
+    let (real, decoy) = (challenge(&one, "alice").await, challenge(&one, "nobody").await);
+    assert_eq!((real.0.len(), &real.1), (decoy.0.len(), &decoy.1));
+    // The two nodes have other keys for the same users.
+    assert_eq!(challenge(&two, "nobody").await, decoy);
+    assert_ne!(challenge(&one, "another").await.0, decoy.0);
+}
+
 #[tokio::test]
 async fn a_session_ends_with_its_password() {
     let node = Node::blank("").await.in_cluster();

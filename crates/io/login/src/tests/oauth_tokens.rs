@@ -171,3 +171,30 @@ async fn an_internal_connection_ends_with_a_disconnection_and_with_its_token() {
         tokio::time::resume();
     }
 }
+
+#[tokio::test]
+async fn a_token_expires_by_the_clusters_time_unless_that_is_in_doubt() {
+    #[derive(Debug)]
+    struct Cluster(types::WallTime);
+
+    impl Clock for Cluster {
+        fn now(&self) -> TimestampMs {
+            self.0.now
+        }
+
+        fn time(&self) -> types::WallTime {
+            self.0
+        }
+    }
+
+    let settings = "listener.name.b.sasl.enabled.mechanisms=OAUTHBEARER,SCRAM-SHA-256\n\
+        listener.name.b.oauthbearer.sasl.jaas.config=\
+        org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=n;";
+    let (now, client) = (TimestampMs(86_400_000), bearer(&unsigned_token("dave", 0.5)));
+    for (agreed, is_accepted) in [(now, false), (TimestampMs(NOW_MS), true)] {
+        let node = Node::blank(settings).await.in_cluster();
+        let cluster: Arc<dyn Clock> = Arc::new(Cluster(types::WallTime { now, agreed }));
+        node.security.follow_clock(&cluster);
+        assert_eq!(node.log_in("B", &client).await.is_ok(), is_accepted);
+    }
+}

@@ -52,14 +52,16 @@ macro_rules! signature_checks {
 pub(crate) struct ClientVerifier {
     setup: Arc<Setup>,
     announces_node: bool,
+    now: UnixTime,
     verdict: OnceLock<Verdict>,
 }
 
 impl ClientVerifier {
-    pub(crate) fn new(setup: Arc<Setup>, announces_node: bool) -> Self {
+    pub(crate) fn new(setup: Arc<Setup>, announces_node: bool, now: UnixTime) -> Self {
         Self {
             setup,
             announces_node,
+            now,
             verdict: OnceLock::new(),
         }
     }
@@ -76,13 +78,8 @@ impl ClientVerifier {
 
     /// Checks the certificate chain again when a TLS session is resumed. Without this check, a client could renew its
     /// session ticket for ever, even after its certificate has expired.
-    pub(crate) async fn resume(
-        self: Arc<Self>,
-        chain: Vec<CertificateDer<'static>>,
-        now: UnixTime,
-        lane: Lane,
-    ) -> Verdict {
-        lane.run(move || self.identify(&chain, now))
+    pub(crate) async fn resume(self: Arc<Self>, chain: Vec<CertificateDer<'static>>, lane: Lane) -> Verdict {
+        lane.run(move || self.identify(&chain))
             .await?
             .map_err(|distrust| HandshakeError::refusal(distrust.reason))
     }
@@ -93,8 +90,8 @@ impl ClientVerifier {
         if is_waived { Purpose::Node } else { Purpose::Client }
     }
 
-    fn identify(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<Option<String>, Distrust> {
-        self.setup.truststore().verify(chain, self.purpose(), now)?;
+    fn identify(&self, chain: &[CertificateDer<'_>]) -> Result<Option<String>, Distrust> {
+        self.setup.truststore().verify(chain, self.purpose(), self.now)?;
         if self.client_auth() == ClientAuth::None {
             return Ok(None);
         }
@@ -130,9 +127,9 @@ impl ClientCertVerifier for ClientVerifier {
         &self,
         leaf: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
-        now: UnixTime,
+        _machine_time: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let result = self.identify(&chain(leaf, others), now);
+        let result = self.identify(&chain(leaf, others));
         self.verdict.get_or_init(|| {
             result
                 .clone()

@@ -225,11 +225,27 @@ async fn a_ticket_serves_only_clients_and_only_until_a_reload() {
 
 #[tokio::test]
 async fn a_resumed_session_ends_with_its_certificate() {
-    let verifier = Arc::new(ClientVerifier::new(Arc::new(setup(&trusting("root")).unwrap()), false));
-    fails(
-        verifier.resume(der("expired"), UnixTime::now(), Lane::Caller).await,
-        "expired on",
-    );
+    let setup = Arc::new(setup(&trusting("root")).unwrap());
+    let verifier = Arc::new(ClientVerifier::new(setup, false, UnixTime::now()));
+    fails(verifier.resume(der("expired"), Lane::Caller).await, "expired on");
+}
+
+#[tokio::test]
+async fn a_certificate_expires_by_the_time_that_the_listener_follows() {
+    #[derive(Debug)]
+    struct Year9000;
+
+    impl crate::TimeSource for Year9000 {
+        fn now_ms(&self) -> u64 {
+            221_845_392_000_000
+        }
+    }
+
+    let config = peer("root-v3");
+    let (server, client) = (Server::new(&config).unwrap(), Client::new(&config).unwrap());
+    exchange(&server, &client).await.0.unwrap();
+    server.follow(Arc::new(Year9000));
+    fails(exchange(&server, &client).await.0, "expired on");
 }
 
 #[tokio::test]
