@@ -27,6 +27,7 @@ mod logging;
 mod manual;
 mod memory_watch;
 mod metrics;
+mod mounts;
 mod node;
 mod node_console;
 mod node_registry;

@@ -20,7 +20,7 @@ use crate::memory_watch::MemoryWatch;
 use crate::open_files::FileShares;
 use crate::sockets::Sockets;
 use crate::strimzi::AgentPorts;
-use crate::{load_watch, node_console, node_registry};
+use crate::{load_watch, mounts, node_console, node_registry};
 
 /// Starts the node's roles (broker, controller or both). The HTTP endpoints start first, so that `/readyz` can report
 /// the reason if a role has to wait for other nodes.
@@ -63,6 +63,7 @@ pub(crate) async fn start(
         clock,
         entropy: Entropy::System,
         boot_id: boot_id(),
+        missing_mount: mounts::missing_mount(&config.metadata_log_dir),
         host_name,
         threads: NodeThreads::Own,
     };

@@ -1,7 +1,8 @@
 //! The file `klamm.cluster.mark.file`, which tells a controller's first start from a start without its disks.
 //!
 //! DIR-2: a controller whose mark names a cluster takes no part in creating a cluster, unless the operator has accepted
-//! the loss. It still joins a running cluster, so a replaced disk needs no operator.
+//! the loss. It still joins a running cluster, so a replaced disk needs no operator. A volume that `/etc/fstab` lists, and that
+//! isn't mounted, counts as a mark.
 
 use std::io;
 use std::path::Path;
@@ -12,14 +13,25 @@ use controller::raft::MetadataQuorum;
 use storage::FileSystem;
 use types::ClusterId;
 
+use crate::environment::NodeEnvironment;
+
 /// Why this node must not create a cluster if it has no metadata. `None` if it may.
-pub(crate) fn refusal(config: &ServerConfig, files: &dyn FileSystem) -> Option<String> {
-    let path = config.cluster_mark_file.as_ref()?;
+pub(crate) fn refusal(config: &ServerConfig, environment: &NodeEnvironment) -> Option<String> {
     let restores = config.bucket.as_ref().is_some_and(|bucket| bucket.restore.is_some());
     if config.accepts_metadata_loss || restores {
         return None;
     }
-    let finding = match read(files, path) {
+    if let Some(point) = &environment.missing_mount {
+        return Some(format!(
+            "node {} has no metadata in {}, and the volume that /etc/fstab lists for {} isn't mounted. Mount it and \
+             restart the node. To create an empty cluster without that volume, remove its line from /etc/fstab",
+            config.node_id,
+            config.metadata_log_dir.display(),
+            point.display()
+        ));
+    }
+    let path = config.cluster_mark_file.as_ref()?;
+    let finding = match read(environment.file_system.as_ref(), path) {
         Ok(cluster) => format!("has been in cluster {}", cluster?),
         Err(error) => format!("can't read whether it has been in a cluster ({error})"),
     };

@@ -55,7 +55,7 @@ pub(crate) async fn start<P: Ports>(
     } else {
         quorum_config.registered_in = named.registered;
     }
-    quorum_config.mark_refusal = cluster_mark::refusal(config, environment.file_system.as_ref());
+    quorum_config.mark_refusal = cluster_mark::refusal(config, environment);
     quorum_config.accepts_loss = config.accepts_metadata_loss;
     quorum_config.restore_source = restore_source(config, environment);
     quorum_config.formatted_for = named.formatted;

@@ -1,6 +1,7 @@
 //! The network, disk, clock and randomness that are passed to a node. This crate never gets the time, random numbers or
 //! the host name directly from the operating system.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,6 +38,8 @@ pub struct NodeEnvironment {
     /// The id of the operating system's current boot. It shows whether the machine has rebooted, which matters because
     /// unsynced writes survive a killed process, but not a reboot.
     pub boot_id: BootId,
+    /// The mount point of a volume that should hold the metadata log, and that isn't mounted.
+    pub missing_mount: Option<PathBuf>,
     /// The machine's name. Listeners without a host are advertised under it, as in Kafka.
     pub host_name: String,
     /// The threads on which the node's work runs.

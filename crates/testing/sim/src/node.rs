@@ -109,6 +109,7 @@ impl Node {
             clock: Arc::new(clock.clone()),
             entropy: Entropy::Seed(boot.seed),
             boot_id: BootId(format!("boot-{}", boot.boot_id)),
+            missing_mount: None,
             host_name: boot.location.host_name(boot.node),
             threads: NodeThreads::Simulated {
                 disk_answers: gate.clone(),
