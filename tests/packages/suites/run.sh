@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run.sh lint                 lints and type-checks the packages for Python and Node, and the scripts that publish them
+# run.sh lint                 lints and type-checks the packages for Python and Node, and the other scripts of a release
 # run.sh bench [OPTION..]     times one whole test with KLAMM_BIN and with Apache Kafka. Give it a release binary.
 # run.sh prepare              only installs the tools
 # ../run.sh runs the tests of this folder on the installed packages.
@@ -21,10 +21,10 @@ case ${1:-} in
   prepare) ;;
   lint)
     cd "$root"
-    shellcheck "$here/run.sh" tests/packages/{registries,recipe}.sh
-    "$tools/bin/ruff" check --no-cache --config "$here/ruff.toml" deploy/python "$here"
-    "$tools/bin/ruff" format --no-cache --config "$here/ruff.toml" --diff deploy/python "$here"
-    "$tools/bin/mypy" --strict --cache-dir "$tools/mypy-cache" deploy/python/klamm "$here"
+    shellcheck "$here/run.sh" tests/packages/{registries,recipe,cargo-install}.sh
+    "$tools/bin/ruff" check --no-cache --config "$here/ruff.toml" deploy/python "$here" tests/upgrade
+    "$tools/bin/ruff" format --no-cache --config "$here/ruff.toml" --diff deploy/python "$here" tests/upgrade
+    "$tools/bin/mypy" --strict --cache-dir "$tools/mypy-cache" deploy/python/klamm "$here" tests/upgrade
     bash tests/console/run.sh prepare
     modules=$COMPAT_HOME/console-$(sha256sum <tests/console/package-lock.json | cut -c1-12)/node_modules
     "$modules/.bin/biome" check --error-on-warnings --config-path "$here/biome.config.json" deploy/npm/*.{js,ts} "$here"/*.mts

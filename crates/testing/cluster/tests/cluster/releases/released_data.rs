@@ -72,6 +72,50 @@ fn data_of_release_0_5_is_whole_after_a_kill() {
 }
 
 #[test]
+fn data_of_release_0_6_is_whole_after_a_clean_stop() {
+    let (mut cluster, answers) = unpack(with_registry().default_replication(), "0.6/clean.tar.gz");
+    open(&mut cluster, answers, Level::Newest);
+    check_level_6(&cluster);
+}
+
+#[test]
+fn data_of_release_0_6_is_whole_after_a_power_cut() {
+    let (mut cluster, answers) = unpack(with_registry().default_replication(), "0.6/killed.tar.gz");
+    let node = &cluster.nodes()[0];
+    let mut expected = vec!["in the segment".to_owned()];
+    for partition in ["cut-0", "cut-1"] {
+        let segment = fs::read(node.replica_directory(partition).join(format!("{:020}.log", 0))).unwrap();
+        assert!(!String::from_utf8_lossy(&segment).contains("only in the journal"));
+        expected.extend((0..6).map(|number| format!("only in the journal {number}")));
+    }
+    let waiting = fs::read_to_string(node.directory(".").join("waiting.txt")).unwrap();
+    open(&mut cluster, answers, Level::Newest);
+
+    let mut records = read_all(&cluster, "cut", SECONDS).unwrap();
+    records.sort_by_key(|record| (record.partition, record.offset));
+    let values = records.iter().map(|record| String::from_utf8_lossy(&record.value));
+    assert_eq!(Vec::from_iter(values), expected);
+    assert_eq!(
+        Vec::from_iter(records.iter().map(|record| record.offset)),
+        Vec::from_iter((0..7).chain(0..6))
+    );
+    // Only the metadata had this record of the audit trail.
+    assert_eq!(audit_records_with(&cluster, &waiting), 1);
+    // A copy of a running node's disk is no witness, so this partition waits for the replica that has left.
+    run(&cluster, "cluster elect halved/0 --type unclean");
+    cluster.wait_for_isr("halved", 1, SECONDS).unwrap();
+    check_level_6(&cluster);
+}
+
+#[test]
+fn the_topics_of_release_0_6_grow_to_a_new_broker() {
+    let builder = ClusterBuilder::new(2).voters(1).default_replication();
+    let (mut cluster, _) = unpack(with_acls_on(builder), "0.6/clean.tar.gz");
+    cluster.start_all().unwrap();
+    cluster.wait_for_isr("events", 2, SECONDS).unwrap();
+}
+
+#[test]
 fn a_blank_node_restores_the_bucket_of_release_0_3() {
     restore("0.3/killed.tar.gz");
 }
@@ -86,19 +130,27 @@ fn a_blank_node_restores_the_bucket_of_release_0_5() {
     restore("0.5/killed.tar.gz");
 }
 
-fn restore(archive: &str) {
+#[test]
+fn a_blank_node_restores_the_bucket_of_release_0_6() {
+    check_policies_and_groups(&restore("0.6/killed.tar.gz"));
+}
+
+fn restore(archive: &str) -> Cluster {
     let (mut cluster, mut answers) = unpack(with_acls().property("klamm.bucket.restore", "latest"), archive);
     cluster.nodes()[0].wipe().unwrap();
     // A restore drops transactional ids, users, and the configs of single brokers.
     answers.retain(|command, _| command.starts_with("consume") || command.contains("groups"));
     start(&mut cluster, &answers);
     for (command, expected) in &answers {
-        // The bucket keeps the values that compaction has replaced on the disk.
         let mut lines = run(&cluster, command);
-        lines.retain(|line| !line.ends_with(r#""topic":"table","value":"outdated"}"#));
+        // Before 0.6, the bucket kept the values that compaction had replaced on the disk.
+        if ["0.3/", "0.4/", "0.5/"].iter().any(|old| archive.starts_with(old)) {
+            lines.retain(|line| !line.ends_with(r#""topic":"table","value":"outdated"}"#));
+        }
         assert_eq!(&lines, expected, "{command}");
     }
     check_level_3(&cluster);
+    cluster
 }
 
 /// The share group gets the one record that it hasn't acknowledged, and the balancer keeps its default.
@@ -119,9 +171,56 @@ fn check_level_4(cluster: &Cluster) {
         ("consume regretted --from-beginning -n 1", "kept"),
         ("kafka-consumer-groups --describe --group forgotten", "events 0 33 "),
     ] {
-        let lines = run(cluster, command);
-        assert!(lines.iter().any(|line| line.contains(expected)), "{command}: {lines:?}");
+        assert_prints(cluster, command, expected);
     }
+}
+
+fn check_level_6(cluster: &Cluster) {
+    check_level_4(cluster);
+    check_policies_and_groups(cluster);
+    assert_eq!(run(cluster, "consume regretted --from-beginning -e"), ["kept"]);
+    assert_eq!(run(cluster, "consume halved --from-beginning -e"), ["kept"]);
+    let jobs = run(cluster, "consume jobs --share -g patient -n 3");
+    assert_eq!(jobs, ["broken", "done", "open"]);
+    // The group began to read the topic before it had this partition.
+    let late = run(cluster, "consume widened -g tail -n 1 -X auto.offset.reset=latest");
+    assert_eq!(late, ["late"]);
+    assert_prints(cluster, "policy describe full* -o json", r#""full": true"#);
+    assert_eq!(audit_records_with(cluster, "created topic regretted"), 1);
+    // The state of this producer is in a `.producers` file.
+    repeat_last_batch(cluster, "quiet", 40);
+
+    // A disconnection is always later than the user's last one, which the archive has from the future.
+    let time_of = |user: &str| {
+        let lines = run(cluster, &format!("user disconnect {user} -o json"));
+        let line = lines.iter().find(|line| line.contains("timestampMs")).unwrap();
+        line.replace(|letter: char| !letter.is_ascii_digit(), "")
+            .parse::<i64>()
+            .unwrap()
+    };
+    assert!(time_of("mallory") > time_of("eve"));
+}
+
+fn check_policies_and_groups(cluster: &Cluster) {
+    let refusal = cluster.create_topic(&TopicSpec::new("team.wide", 5, 1)).unwrap_err();
+    assert!(format!("{refusal:?}").contains("PolicyViolation"), "{refusal:?}");
+    cluster.create_topic(&TopicSpec::new("gone", 2, 1)).unwrap();
+    assert_prints(cluster, "acl check grace read --topic payments", "Group:auditors");
+}
+
+/// The number of records with this text in the audit trail, once it has one.
+fn audit_records_with(cluster: &Cluster, text: &str) -> usize {
+    wait_until(text, SECONDS, || {
+        let records = run(cluster, "consume __klamm_audit --from-beginning -e");
+        let count = records.iter().filter(|record| record.contains(text)).count();
+        Ok((count > 0).then_some(count))
+    })
+    .unwrap()
+}
+
+fn assert_prints(cluster: &Cluster, command: &str, expected: &str) {
+    let lines = run(cluster, command);
+    assert!(lines.iter().any(|line| line.contains(expected)), "{command}: {lines:?}");
 }
 
 fn check_undo_is_off_until_it_is_set(cluster: &Cluster) {
@@ -185,26 +284,42 @@ fn with_registry() -> ClusterBuilder {
 }
 
 fn upgrade(builder: ClusterBuilder, archive: &str) -> Cluster {
-    let (mut cluster, mut answers) = unpack(builder, archive);
-    start(&mut cluster, &answers);
-    // The node has raised an older level by itself.
-    let versions = run(&cluster, "cluster versions").join("\n");
-    assert!(versions.contains("The cluster is at level 5."), "{versions}");
-    repeat_last_batch(&cluster);
-    compare(&cluster, &answers);
-    write_on(&cluster, "before", EVENTS_END);
+    let (mut cluster, answers) = unpack(builder, archive);
+    open(&mut cluster, answers, Level::Previous);
+    cluster
+}
+
+/// The format level at which an archive serves its first clients. A node raises an older one by itself.
+#[derive(Clone, Copy)]
+enum Level {
+    Previous = 5,
+    Newest = 6,
+}
+
+/// Checks the answers and writes on, before and after a restart at the newest level.
+fn open(cluster: &mut Cluster, mut answers: Answers, level: Level) {
+    start(cluster, &answers);
+    assert_prints(
+        cluster,
+        "cluster versions",
+        &format!("The cluster is at level {}.", level as u8),
+    );
+    repeat_last_batch(cluster, "events", EVENTS_END);
+    compare(cluster, &answers);
+    write_on(cluster, "before", EVENTS_END);
     for (command, lines) in &mut answers {
-        *lines = run(&cluster, command);
+        *lines = run(cluster, command);
     }
 
-    let finished = run(&cluster, "cluster upgrade finish --yes");
-    assert_eq!(finished, ["The upgrade is finished. The cluster is at level 6."]);
+    if let Level::Previous = level {
+        let finished = run(cluster, "cluster upgrade finish --yes");
+        assert_eq!(finished, ["The upgrade is finished. The cluster is at level 6."]);
+    }
     cluster.terminate(1).unwrap();
-    start(&mut cluster, &answers);
-    repeat_last_batch(&cluster);
-    compare(&cluster, &answers);
-    write_on(&cluster, "after", EVENTS_END + 1);
-    cluster
+    start(cluster, &answers);
+    repeat_last_batch(cluster, "events", EVENTS_END);
+    compare(cluster, &answers);
+    write_on(cluster, "after", EVENTS_END + 1);
 }
 
 pub(super) fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answers) {
@@ -224,10 +339,11 @@ pub(super) fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answer
         .unwrap();
     assert!(output.status.success(), "{output:?}");
     if let Ok(bucket) = folder.join("bucket").canonicalize() {
-        let node = &cluster.nodes()[0];
-        node.set_property("klamm.bucket.url", &format!("file://{}", bucket.display()))
-            .unwrap();
-        node.set_property("klamm.bucket.copy", "true").unwrap();
+        for node in cluster.nodes() {
+            node.set_property("klamm.bucket.url", &format!("file://{}", bucket.display()))
+                .unwrap();
+            node.set_property("klamm.bucket.copy", "true").unwrap();
+        }
     }
     // Change the stored boot id, so that the node detects a reboot even on the machine that wrote the archive.
     // Since 0.4 the file has a CRC, so the archives have a made-up id.
@@ -307,7 +423,7 @@ pub(super) fn compare(cluster: &Cluster, answers: &Answers) {
     for (command, expected) in answers {
         // The audit trail begins when the upgrade is finished.
         let mut lines = run(cluster, command);
-        lines.retain(|line| line != "__klamm_audit");
+        lines.retain(|line| line != "__klamm_audit" || expected.contains(line));
         assert_eq!(&lines, expected, "{command}");
     }
 }
@@ -338,25 +454,26 @@ fn write_on(cluster: &Cluster, name: &str, offset: i64) {
     cluster.create_topic(&TopicSpec::new(name, 1, 1)).unwrap();
 }
 
-/// Sends the archive's last batch again, like a producer that has missed the response. The leader must recognise the
-/// batch as a duplicate.
-fn repeat_last_batch(cluster: &Cluster) {
-    let folder = cluster.nodes()[0].replica_directory("events-0");
-    let mut batch = replicas::batches_below(&folder, EVENTS_END).unwrap().pop().unwrap();
+/// Sends the last batch of partition 0 in the archive again, like a producer that has missed the response. The leader must
+/// recognise the batch as a duplicate.
+fn repeat_last_batch(cluster: &Cluster, topic: &str, end: i64) {
+    let folder = cluster.nodes()[0].replica_directory(&format!("{topic}-0"));
+    let mut batch = replicas::batches_below(&folder, end).unwrap().pop().unwrap();
     // A producer sends the base offset 0.
     batch.bytes[..8].fill(0);
     let sized = |bytes: &[u8]| [&u32::try_from(bytes.len()).unwrap().to_be_bytes(), bytes].concat();
-    let events_0: &[u8] = b"\0\0\0\x01\0\x06events\0\0\0\x01\0\0\0\0";
+    let name = &sized(topic.as_bytes())[2..];
+    let partition: &[u8] = &[b"\0\0\0\x01", name, b"\0\0\0\x01\0\0\0\0"].concat();
     // Produce v7, correlation id 0, no client id, no transactional id, acks=all, a timeout of 30 s.
     let head = [0_i16, 7, 0, 0, -1, -1, -1, 0, 30_000].map(i16::to_be_bytes);
-    let request = [head.as_flattened(), events_0, &sized(&batch.bytes)].concat();
+    let request = [head.as_flattened(), partition, &sized(&batch.bytes)].concat();
 
     let mut stream = TcpStream::connect(cluster.bootstrap()).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(SECONDS))).unwrap();
     stream.write_all(&sized(&request)).unwrap();
     // The response must have, after its size and correlation id: the partition, no error, and the batch's original
     // offset.
-    let expected = [events_0, &[0, 0], &batch.base_offset.to_be_bytes()].concat();
+    let expected = [partition, &[0, 0], &batch.base_offset.to_be_bytes()].concat();
     let mut response = vec![0; 8 + expected.len()];
     stream.read_exact(&mut response).unwrap();
     assert_eq!(response[8..], expected);
