@@ -214,6 +214,7 @@ section_kernel() {
 section_soak() {
   install_faults
   install_java
+  install_kdc
   install git git
   install mkfs.btrfs btrfs-progs
   install openssl openssl
