@@ -52,7 +52,7 @@ pub use partition::{
     MirroredLog, MirroredStatus, Partition, PartitionSettings, PartitionStatus, PushError, PushOutcome, REACTOR_WRITES,
     ReadError, ReadRequest, ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange, Watch,
 };
-pub use partition::{Prefetch, RemoteRead, TierStatus};
+pub use partition::{PointHold, Prefetch, RemoteRead, TierStatus};
 pub use prompt_uploads::PromptUploads;
 pub use repair_turns::RepairTurn;
 pub use replication::{ReplicaFetchers, ReplicationServer, StallWatch, report_isr_changes, report_log_starts};

@@ -156,7 +156,7 @@ impl Partition {
             all_in_sync: self.is_isr_full() && time.is_certain(),
             now,
             high_watermark: state.high_watermark(),
-            checkpointed: checkpointed.min(self.cleanable_end(&state)),
+            checkpointed: checkpointed.min(self.cleanable_end(&state)).min(state.held_end()),
             key_bytes_max: 0,
         };
         Ok(inspect(&state.log, input))

@@ -170,6 +170,7 @@ impl Partition {
             if !repaired.skipped_from(state.high_watermark()).is_empty() {
                 wakes.ended = state.waiters.take_all();
             }
+            state.break_hold();
             state.log_writer().install_repaired(&repaired, now)
         });
         self.run(wakes);

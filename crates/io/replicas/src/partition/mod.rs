@@ -35,6 +35,7 @@ mod mirrored;
 #[expect(clippy::module_inception, reason = "the folder's main type")]
 mod partition;
 mod partition_settings;
+mod point_hold;
 mod prefetch;
 mod producer_memory;
 #[cfg(test)]
@@ -82,6 +83,7 @@ pub use mirrored::{MirrorCut, MirroredLog, MirroredStatus};
 pub use partition::{Partition, PartitionStatus, ReplicaDisk};
 pub use partition_settings::PartitionSettings;
 pub(crate) use partition_settings::resolve;
+pub use point_hold::PointHold;
 pub use prefetch::Prefetch;
 pub(crate) use prefetch::RunningPrefetches;
 pub(crate) use progress::Setback;

@@ -3,7 +3,7 @@
 //! The log's own start offset is the *local* start. Clients and followers get [`State::log_start`].
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use metadata::proto::{Rewrites, TierMark};
@@ -14,8 +14,8 @@ use tier::proto::Aborted;
 use tier::replica::{continues, must_restart, restart_offset};
 use types::{LeaderEpoch, Offset, TimestampMs};
 
-use super::MirrorCut;
 use super::partition::{Partition, Role, State};
+use super::{MirrorCut, PointHold};
 
 /// The copy ends a piece inside the active segment at this size, or at its age. Until then only journals have the records,
 /// and a restore must download them.
@@ -34,6 +34,8 @@ pub(super) struct TierState {
     /// A recovery has changed the log, and the change may not survive a power cut yet.
     pub(super) is_unsettled: bool,
     pub(super) lag_bytes: u64,
+    /// The hold of the running round, if there is one.
+    pub(super) hold: Weak<PointHold>,
     /// When the leader first saw stable records above the mark's end.
     waiting_since: Option<TimestampMs>,
 }

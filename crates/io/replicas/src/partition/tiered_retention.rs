@@ -141,10 +141,13 @@ impl State {
     }
 
     fn drop_limit(&self, mark: &TierMark) -> Offset {
-        drop_limit(
-            mark,
-            self.log.epoch_at(Offset(mark.tiered_end - 1)),
-            self.high_watermark(),
-        )
+        let epoch = self.log.epoch_at(Offset(mark.tiered_end - 1));
+        let limit = drop_limit(mark, epoch, self.high_watermark());
+        // A full disk comes before a complete point.
+        if self.health.is_full() {
+            limit
+        } else {
+            limit.min(self.held_end())
+        }
     }
 }

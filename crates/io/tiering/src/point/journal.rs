@@ -7,7 +7,7 @@ use ::tier::points::{JOURNALS, JournalBuilder, LeaderLog};
 use ::tier::proto::{Committed, LastBatch, LedPartition, PointPartition, RoundReply};
 use bucket::Upload;
 use metadata::schemas::SCHEMAS_TOPIC;
-use replicas::{BlockingPool, Partition, ReplicaManager, TierStatus, is_internal};
+use replicas::{BlockingPool, Partition, PointHold, ReplicaManager, TierStatus, is_internal};
 use types::{LeaderEpoch, Offset};
 
 use super::failure::Failure;
@@ -34,6 +34,7 @@ pub(super) struct Led {
     /// The status before the pause. It has the same mark as the point's snapshot.
     before: TierStatus,
     cut: Range<Offset>,
+    hold: Arc<PointHold>,
 }
 
 impl Led {
@@ -58,8 +59,10 @@ impl Led {
             }
             before.mark = asked.mark.map(Arc::new);
         }
+        let uploaded = Offset(before.mark.as_ref().map_or(0, |mark| mark.end_offset));
         (before.leader_epoch == Some(epoch)).then(|| Self {
             is_shard: is_internal(partition.topic().as_str()),
+            hold: partition.hold_for_point(uploaded),
             partition,
             epoch,
             previous,
@@ -137,11 +140,9 @@ impl Led {
             .unwrap_or(u64::MAX)
     }
 
-    /// Whether compaction may have removed a tombstone meanwhile, or a record in favour of one above the cut.
-    fn may_be_overtaken(&self, now: &TierStatus) -> bool {
-        now.removal_horizon != self.before.removal_horizon
-            || now.mark != self.before.mark
-            || now.mark.as_ref().is_some_and(|mark| mark.end_offset > self.cut.end.0)
+    /// Whether the reads from `from` on may have missed a tombstone, or a record that one above the cut has replaced (POINT-7).
+    fn may_be_overtaken(&self, from: Offset) -> bool {
+        self.partition.tier_status().removal_horizon > self.before.removal_horizon.max(from) || self.hold.is_broken()
     }
 }
 
@@ -166,6 +167,8 @@ pub(super) async fn write_journal(tier: &Tier, round: u64, led: Vec<Led>) -> Res
         let pool = tier.replicas.reads_of(led.partition.directory());
         // The copy checks afterwards that this was still the leader's log.
         let (committed, is_lost) = led.committed(tier).await?;
+        // The steps so far may have taken long, and only a change during the copy can mislead it.
+        led.before.removal_horizon = led.partition.tier_status().removal_horizon;
         let Some(mut entry) = writer.copy(&led, pool).await? else {
             writer.builder.withdraw(led.partition.id());
             continue;
@@ -218,6 +221,7 @@ impl Writer {
     /// Journals one partition. `None` if its records can't be read, or may no longer be those of the cut.
     async fn copy(&mut self, led: &Led, pool: &BlockingPool) -> Result<Option<PointPartition>, Failure> {
         let (mut entry, end, mut is_dense) = (self.base_of(led, pool).await, led.cut.end, true);
+        let first = Offset(entry.end_offset);
         let awaits_pieces = led.bytes_to(&entry, led.before.last_stable_offset) > BACKLOG_BYTES;
         while entry.end_offset < end.0 && !awaits_pieces && self.builder.size_bytes() < JOURNAL_BYTES {
             let from = Offset(entry.end_offset);
@@ -232,13 +236,16 @@ impl Writer {
                 return Ok(None);
             };
             is_dense &= has_all_offsets;
+            let is_overtaken = !is_dense && led.may_be_overtaken(first);
             for slice in read.slices {
                 self.upload.write(slice).await?;
+            }
+            if is_overtaken {
+                return Ok(None);
             }
             // Reads from the page cache never wait, and clients share this thread.
             tokio::task::yield_now().await;
         }
-        let now = led.partition.tier_status();
-        Ok((now.leader_epoch == Some(led.epoch) && (is_dense || !led.may_be_overtaken(&now))).then_some(entry))
+        Ok((led.partition.tier_status().leader_epoch == Some(led.epoch)).then_some(entry))
     }
 }

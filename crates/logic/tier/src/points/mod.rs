@@ -14,6 +14,7 @@
 //!   it, so a complete point has the schemas of its records.
 //! - POINT-6: a point doesn't continue journals from before a rewrite of their log. It does without outdated pieces if it
 //!   can journal that log anew.
+//! - POINT-7: compaction removes no record from a point in favour of one that the point lacks.
 
 mod assembly;
 mod chain;

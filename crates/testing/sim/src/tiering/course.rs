@@ -66,7 +66,6 @@ impl Tiering {
             is_tiered,
             retention: Retention::Endless,
             has_transactions: true,
-            upload_interval_ms: None,
         };
     }
 

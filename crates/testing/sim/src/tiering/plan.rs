@@ -29,8 +29,6 @@ pub(super) struct Plan {
     pub(super) retention: Retention,
     /// Unclean elections tear transactions, as in Kafka. So a run has either.
     pub(super) has_transactions: bool,
-    /// The time between two uploads, if it isn't the usual 200 ms.
-    pub(super) upload_interval_ms: Option<u32>,
 }
 
 impl Scenario {
@@ -61,7 +59,6 @@ impl Plan {
                 _ => Retention::Endless,
             },
             has_transactions: dice.random_ratio(2, 3),
-            upload_interval_ms: None,
         }
     }
 
@@ -73,13 +70,12 @@ impl Plan {
              klamm.bucket.keep.ms={KEEP_MS}\n\
              klamm.bucket.restore={restore}\n\
              klamm.bucket.point.interval.ms=300\n\
-             remote.log.manager.task.interval.ms={}\n\
+             remote.log.manager.task.interval.ms=200\n\
              log.message.timestamp.after.max.ms=9223372036854775807\n\
              remote.fetch.max.wait.ms=200\n\
              remote.list.offsets.request.timeout.ms=400\n",
             mirror::SETTINGS,
-            self.copies,
-            self.upload_interval_ms.unwrap_or(200)
+            self.copies
         )
     }
 

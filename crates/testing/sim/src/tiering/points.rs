@@ -39,6 +39,10 @@ impl World {
         let point: Point = self.load(&name)?;
         tracing::debug!(now = self.now_ms, name, ?point, "new point");
         if !point.is_complete {
+            // A deletion after the cut has to make a point incomplete, and only the output has deletions.
+            let output = self.id_of(Place::Output);
+            let missed = point.partitions.iter().filter(|it| it.is_stale && it.id() != output);
+            *self.faults.entry("partition that a point misses").or_default() += missed.count() as u64;
             self.tiering.seen.incomplete_ms = point.time_ms.max(self.tiering.seen.incomplete_ms);
             return Ok(());
         }

@@ -21,7 +21,6 @@ pub(super) fn begin(world: &mut World, has_transactions: bool) -> Outcome<&mut W
         is_tiered: true,
         retention: Retention::Endless,
         has_transactions,
-        upload_interval_ms: None,
     };
     world.begin_tiering().map(|()| world)
 }
@@ -109,27 +108,35 @@ fn a_consumer_keeps_its_position_while_a_slow_restore_loads_the_logs() {
     assert_eq!(report.violation, None);
 }
 
-#[test]
-fn no_coordinator_decides_while_a_point_takes_its_offsets() {
-    let four_nodes = |seed| Scenario {
+fn four_nodes(seed: u64) -> Scenario {
+    Scenario {
         nodes: 4,
         ..Scenario::with_bucket(seed)
-    };
+    }
+}
+
+/// A slow node without these replicas delays the steps of a round, but no transaction.
+fn slow_rounds(world: &mut World) -> Outcome {
+    for (topic, index) in [(TRANSACTIONS_TOPIC, 0), (TOPIC, 0), (TOPIC, 1)] {
+        world.assign(topic, index, vec![2, 3, 4]);
+    }
+    world.inflict(Fault::Slow(1, 35, 6_000))?;
+    world.run_for(6_000)
+}
+
+#[test]
+fn no_coordinator_decides_while_a_point_takes_its_offsets() {
     assert_found(Bug::PointWithoutPause, &["POINT-1"], 1, four_nodes, |world| {
-        // An upload during a slow round makes its point incomplete, and only complete points are checked.
-        world.tiering.plan = Plan {
-            copies: true,
-            is_tiered: false,
-            retention: Retention::Endless,
-            has_transactions: true,
-            upload_interval_ms: Some(4_000),
-        };
-        world.begin_tiering()?;
-        // A slow node without these replicas delays the steps of a round, but no transaction.
-        for (topic, index) in [(TRANSACTIONS_TOPIC, 0), (TOPIC, 0), (TOPIC, 1)] {
-            world.assign(topic, index, vec![2, 3, 4]);
-        }
-        world.inflict(Fault::Slow(1, 35, 6_000))?;
-        world.run_for(6_000)
+        slow_rounds(begin(world, true)?)
     });
+}
+
+#[test]
+fn slow_rounds_are_complete_beside_compaction_and_local_retention() {
+    let report = run_with(four_nodes(1), 1, |world| slow_rounds(begin(world, true)?));
+    assert_eq!(report.violation, None);
+    let count = |kind| report.faults.get(kind).copied().unwrap_or(0);
+    assert!(report.compacted > 0 && count("restore point") > 0);
+    // A pass may still remove a tombstone between two reads of one round.
+    assert!(count("partition that a point misses") <= 1, "{:?}", report.faults);
 }
