@@ -14,7 +14,8 @@
 //! ```
 //!
 //! An old copy of a volume breaks the first premise, and can look like a power cut. So a log also gives way to one whose high
-//! watermark proves that it lacks a committed record.
+//! watermark proves that it lacks a committed record. A disk from before an unclean election proves nothing, because its records
+//! were given up. It shows by a current log that has a later epoch at one of its committed offsets.
 //!
 //! A *witness* is a replica that was eligible last, and had synced all that it acknowledged. The winner has at least the
 //! witness's records, so it has all committed ones.
@@ -87,6 +88,10 @@ pub(super) fn compare(image: &MetadataImage, id: TopicIdPartition, reports: &[&L
         });
     }
     logs.sort_by_key(|log| Reverse(log.currency));
+    let (current, outdated): (Vec<_>, Vec<_>) = logs.iter_mut().partition(|log| log.currency.was_eligible_last);
+    for log in outdated {
+        log.log = log.log.filter(|_| !current.iter().any(|it| it.has_overwritten(log)));
+    }
     let is_witness = |log: &Candidate<'_>| {
         let is_refuted = logs.iter().any(|other| other.proves_loss_in(log));
         log.log == Some(FormerLog::Synced) && log.currency.is_plausible && !is_refuted
@@ -149,6 +154,10 @@ impl<'a> Candidate<'a> {
         self.report.log_end_offset
     }
 
+    fn high_watermark(&self) -> i64 {
+        self.details().map_or(0, |details| details.high_watermark)
+    }
+
     fn log_start(&self) -> i64 {
         self.details().map_or(0, |details| details.log_start_offset)
     }
@@ -173,8 +182,14 @@ impl<'a> Candidate<'a> {
 
     /// Whether `other` lacks a record that is committed in this log.
     fn proves_loss_in(&self, other: &Self) -> bool {
-        let committed = self.details().map_or(0, |details| details.high_watermark);
+        let committed = self.high_watermark();
         self.log.is_some() && (committed > other.end() || self.agrees_with(other, committed) == Some(false))
+    }
+
+    /// Whether a leader after all of `other`'s has written to an offset that is committed there.
+    fn has_overwritten(&self, other: &Self) -> bool {
+        let epoch = self.epoch_before(other.high_watermark().min(self.end()));
+        self.currency.is_plausible && epoch.is_some_and(|epoch| epoch > other.report.last_epoch)
     }
 
     /// Whether this log is better than `best`, which comes before it in the order.

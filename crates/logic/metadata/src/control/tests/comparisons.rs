@@ -158,6 +158,20 @@ fn a_high_watermark_exposes_a_volume_snapshot() {
 }
 
 #[test]
+fn a_disk_from_before_an_unclean_election_does_not_outrank_the_current_logs() {
+    for disk in [Disk::Synced, Disk::Unsynced] {
+        let (mut cluster, id) = cut(2);
+        (1..=3).for_each(|broker| return_with(&mut cluster, broker, disk));
+        let old = changed(log(&cluster, 3, &[0, 0, 0]), |details| {
+            (details.log_start_offset, details.high_watermark) = (1, 3);
+        });
+        let reports = [log(&cluster, 1, &[1]), log(&cluster, 2, &[1]), old];
+        assert_eq!(compare(&mut cluster, id, &reports), 1);
+        assert_eq!(cluster.partition(id).deleted, None);
+    }
+}
+
+#[test]
 fn a_partition_waits_for_the_disks_that_were_current() {
     let (mut cluster, id) = cut(2);
     for (broker, disk) in [(1, Disk::Empty), (2, Disk::Empty), (3, Disk::Synced)] {
