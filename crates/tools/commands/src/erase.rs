@@ -40,7 +40,7 @@ pub struct EraseArgs {
     /// Don't count the records, and don't ask
     #[arg(short, long)]
     yes: bool,
-    /// End when the request is stored. Consumers no longer get the records, and the brokers rewrite their logs
+    /// End when the request is stored. The brokers then hide the records, and rewrite their logs
     #[arg(long)]
     no_wait: bool,
     /// Check each place that may have a copy, and exit with 0 only if none is left
@@ -117,7 +117,7 @@ impl EraseArgs {
             confirm(&format!("Erase these records at {cluster}? This can't be undone."))?;
         }
         let id = erasing.store(brokers, &mut Progress::begin()).await?;
-        note(&format!("Stored request {id}. Consumers no longer get the records."));
+        note(&format!("Stored request {id}. A broker that has it hides the records."));
         if self.no_wait {
             let result = json!({ "topic": topic, "request": id, "keys": erasing.key_count() });
             return self.output.write(&result, |_| format!("stored request {id}"));
