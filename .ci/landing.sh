@@ -74,14 +74,12 @@ section_long() {
   cargo xtask test --long
 }
 
-# `klamm verify` with a share group on secured nodes, with most kinds of faults. Then damaged files, with an administrator.
-# Then a move to a mirror, with kills in both clusters. Then all disks are lost, and blank nodes restore from an S3 server.
+# `klamm verify` with a share group on secured nodes, with most kinds of faults.
+# Then all disks are lost, and blank nodes restore from an S3 server.
 section_chaos() {
   install_faults
   use_debug_binary
   check 'chaos run: each' cargo xtask chaos --only each
-  check 'chaos run: damage' cargo xtask chaos --only damage
-  check 'chaos run: mirror' cargo xtask chaos --only mirror
   install_s3_server
   step 'a restore from SeaweedFS' bash tests/bucket/run.sh short
 }

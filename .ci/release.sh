@@ -47,6 +47,7 @@ section_logic() {
   install_compiler
   check 'keystores with many rounds' cargo test --config .cargo/tests.toml --locked --package tls --lib the_stores_of_nss -- --ignored
   step 'the simulation finds its deliberate bugs' cargo xtask test sim
+  check 'the model finds its deliberate bugs' cargo test --config .cargo/tests.toml --locked --package model --lib every_planted_bug -- --ignored
   check '3,000 seeds' cargo xtask sim --release --ordinary --seeds 3000
   check '400 seeds with transactions' cargo xtask sim --release --transactions --seeds 400
   local seed=$RANDOM
