@@ -43,6 +43,7 @@ const GROUPS: [Group; 9] = [
             "connections",
             "txn-*",
             "commits-*",
+            "unsynced-*",
         ],
         run: loads,
     },
@@ -76,7 +77,7 @@ const GROUPS: [Group; 9] = [
     },
 ];
 /// Apache Kafka has no part in these measurements, or would need many minutes for a run.
-const ONLY_KLAMM: [&str; 4] = ["machine", "cores-*", "order-*", "topics-10000"];
+const ONLY_KLAMM: [&str; 5] = ["machine", "cores-*", "order-*", "topics-10000", "unsynced-*"];
 
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]

@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 use serde_json::{Value, json};
 
-use super::loaded::{LITTLE_MEMORY, Loaded, PARTITIONS, json_of, number};
+use super::loaded::{LITTLE_MEMORY, Loaded, PARTITIONS, UNSYNCED, json_of, number};
 use super::meter::Cost;
 use super::results::Figures;
 use super::throughput::RECORDS;
@@ -22,10 +22,14 @@ const CATCH_UP_MEMORY: u64 = 1 << 30;
 
 pub(super) fn measure(loaded: &Loaded<'_>) {
     let session = loaded.session;
-    session.attempt("one-at-a-time", |name| {
-        loaded.latency(name, "latency --one-at-a-time", PARTITIONS, "")
-    });
-    session.attempt("end-to-end", |name| loaded.latency(name, "end-to-end", 1, ""));
+    for (kind, options) in [("", ""), ("unsynced-", UNSYNCED)] {
+        session.attempt(&format!("{kind}one-at-a-time"), |name| {
+            loaded.latency(name, "latency --one-at-a-time", PARTITIONS, options)
+        });
+        session.attempt(&format!("{kind}end-to-end"), |name| {
+            loaded.latency(name, "end-to-end", 1, options)
+        });
+    }
     session.attempt("latency", |name| loaded.latency(name, FIXED_RATE, PARTITIONS, ""));
     session.attempt("latency-synced", |name| {
         loaded.latency(name, FIXED_RATE, PARTITIONS, SYNCED)

@@ -14,6 +14,8 @@ use super::session::Session;
 
 /// The number of partitions of most topics.
 pub(super) const PARTITIONS: u64 = 12;
+/// The options of a topic that waits for no sync, as with Kafka's defaults.
+pub(super) const UNSYNCED: &str = "--config flush.messages=9223372036854775807";
 /// The free memory for a load that writes little.
 pub(super) const LITTLE_MEMORY: u64 = 256 << 20;
 /// The time limit for creating or deleting topics. Apache Kafka sometimes needs more than 10 s under load.
@@ -107,7 +109,17 @@ impl Loaded<'_> {
         partitions: u64,
         work: impl FnOnce(&str) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
-        let topic = self.create(partitions, "")?;
+        self.on_topic_with(partitions, "", work)
+    }
+
+    /// The same with these options of `klamm topic create`.
+    pub(super) fn on_topic_with<T>(
+        &self,
+        partitions: u64,
+        options: &str,
+        work: impl FnOnce(&str) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        let topic = self.create(partitions, options)?;
         let outcome = work(&topic);
         let deleted = self.delete(&topic);
         outcome.and_then(|outcome| deleted.map(|()| outcome))

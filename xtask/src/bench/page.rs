@@ -171,19 +171,6 @@ mod tests {
     }
 
     #[test]
-    fn an_optional_row_is_left_out_without_its_results() {
-        let mut results = three_runs_of_everything();
-        let row = "| the same by ten readers of one backlog |";
-        assert!(page(written(), &[], &results).unwrap().contains(row));
-        results.forget(System::Kafka, &["discard-10", "fetch-session"]);
-        let text = page(written(), &[], &results).unwrap();
-        assert!(
-            !text.contains(row) && text.contains("| runs of each figure | 3 |"),
-            "{text}"
-        );
-    }
-
-    #[test]
     fn a_missing_measurement_is_named() {
         let mut results = three_runs_of_everything();
         results.forget(System::Kafka, &["discard"]);

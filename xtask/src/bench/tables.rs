@@ -22,17 +22,22 @@ const BATCHES: [(&str, &str); 4] = [
 ];
 /// The label of each row, its measurement and its key.
 #[rustfmt::skip]
-const FIGURES: [(&str, &str, &str); 20] = [
+const FIGURES: [(&str, &str, &str); 25] = [
+    ("produce records of 100 B, MB/s", "produce-100", "mb"),
+    ("the same: broker CPU, s/GB", "produce-100", "cpu"),
     ("produce at 2,000 records/s: p99, ms", "latency", "p99"),
     ("1,000 records/s over 500 partitions: broker CPU, % of a core", "latency-keys-500", "cpu"),
-    ("5,000 records/s with `flush.messages=1` over 12 partitions: p50, ms", "latency-keys-synced-12", "p50"),
-    ("5,000 synced records/s over 500 partitions: p50, ms", "latency-keys-synced-500", "p50"),
+    ("5,000 records/s over 12 partitions, with syncs in Kafka too: p50, ms", "latency-keys-synced-12", "p50"),
+    ("the same over 500 partitions: p50, ms", "latency-keys-synced-500", "p50"),
     ("the same with the Java producer: p50, ms", "latency-java-synced-500", "p50"),
     ("one record at a time, records/s", "one-at-a-time", "rate"),
-    ("one record at a time, from end to end: p99, ms", "end-to-end", "p99"),
+    ("one record at a time, from end to end: p50, ms", "end-to-end", "p50"),
+    ("the same: p99, ms", "end-to-end", "p99"),
     ("1,000 connections that offer 10,000 batches/s: batches/s", "connections", "rate"),
     ("1,000 connections: broker CPU, µs per batch", "connections", "cpu"),
     ("fetch sessions of 1,000 partitions, ten of them active: broker CPU, µs per fetch", "fetch-session", "cpu"),
+    ("50 groups: offset commits/s", "commits-50", "rate"),
+    ("50 producers of one record a transaction: transactions/s", "txn-50x1", "rate"),
     ("50 producers of 10,000 records a transaction: transactions/s", "txn-50x10000", "rate"),
     ("50 transactional producers: p99 of a commit, ms", "txn-50x10000", "p99"),
     ("consume from the disk, MB/s", "catch-up", "mb"),
@@ -54,8 +59,15 @@ const CORES: [(&str, &str, &str); 2] = [
     ("batches of 256 KiB, zstd", "cores-1-zstd", "cores-2-zstd"),
     ("one record of 1 KiB a request", "cores-1-small", "cores-2-small"),
 ];
-/// The rows of these measurements are left out if the results lack them, so that older results still write the page.
-const OPTIONAL: [&str; 2] = ["discard-10", "fetch-session"];
+/// The label of each row, Kafka's measurement with its defaults, Klamm's without syncs, and their key.
+#[rustfmt::skip]
+const UNSYNCED: [(&str, &str, &str, &str); 5] = [
+    ("produce 1 KiB, MB/s", "produce-1k", "unsynced-produce", "mb"),
+    ("the same: broker CPU, s/GB", "produce-1k", "unsynced-produce", "cpu"),
+    ("one record at a time, records/s", "one-at-a-time", "unsynced-one-at-a-time", "rate"),
+    ("one record at a time, from end to end: p50, ms", "end-to-end", "unsynced-end-to-end", "p50"),
+    ("the same: p99, ms", "end-to-end", "unsynced-end-to-end", "p99"),
+];
 const SPEED_HEADINGS: &str = "1 KiB records | MB/s: Kafka | Klamm | ratio | broker CPU, s/GB: Kafka | Klamm | ratio";
 
 /// A system, a measurement and a key.
@@ -69,7 +81,7 @@ pub(super) struct Table {
     rows: Vec<(&'static str, Vec<[Figure; 2]>)>,
 }
 
-pub(super) fn tables() -> [Table; 5] {
+pub(super) fn tables() -> [Table; 6] {
     let both = |name, key| [(Kafka, name, key), (Klamm, name, key)];
     let speed = |(label, name)| (label, vec![both(name, "mb"), both(name, "cpu")]);
     let limit = |(label, name, mb, cpu)| {
@@ -91,6 +103,13 @@ pub(super) fn tables() -> [Table; 5] {
             headings: "Measurement | Kafka | Klamm | ratio",
             rows: FIGURES
                 .map(|(label, name, key)| (label, vec![both(name, key)]))
+                .to_vec(),
+        },
+        Table {
+            name: "unsynced",
+            headings: "Without syncs | Kafka | Klamm | ratio",
+            rows: UNSYNCED
+                .map(|(label, kafka, klamm, key)| (label, vec![[(Kafka, kafka, key), (Klamm, klamm, key)]]))
                 .to_vec(),
         },
         Table {
@@ -122,7 +141,7 @@ pub(super) fn is_on_page(measurement: &str) -> bool {
 }
 
 impl Table {
-    /// The table in Markdown. Fails if a figure wasn't measured, unless it is optional.
+    /// The table in Markdown. Fails if a figure wasn't measured.
     pub(super) fn markdown(&self, results: &Results) -> anyhow::Result<String> {
         let spread = |(system, name, key): Figure| {
             let spread = results.spread(system, name, key);
@@ -134,10 +153,6 @@ impl Table {
             " --- |".repeat(self.headings.split('|').count())
         );
         for (label, pairs) in &self.rows {
-            let is_left_out = |figure: &Figure| OPTIONAL.contains(&figure.1) && spread(*figure).is_err();
-            if pairs.iter().flatten().any(is_left_out) {
-                continue;
-            }
             let mut cells = vec![(*label).to_owned()];
             for [first, second] in pairs {
                 let (first, second) = (spread(*first)?, spread(*second)?);

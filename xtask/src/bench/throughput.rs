@@ -1,6 +1,6 @@
 //! The measurements of producers and consumers at full speed, and of disk space.
 
-use super::loaded::{LITTLE_MEMORY, Loaded, PARTITIONS, number};
+use super::loaded::{LITTLE_MEMORY, Loaded, PARTITIONS, UNSYNCED, number};
 use super::meter::Cost;
 use super::results::Figures;
 use super::session::{GB, MB, NODES};
@@ -59,6 +59,9 @@ pub(super) fn measure(loaded: &Loaded<'_>) {
             loaded.repeat_warm(name, WRITE_MEMORY, || loaded.produce(count, options))
         });
     }
+    session.attempt("unsynced-produce", |name| {
+        loaded.repeat_warm(name, WRITE_MEMORY, || loaded.produce_with(UNSYNCED, RECORDS, ""))
+    });
     if session.programs.has_kafka() {
         session.attempt("produce-java", |name| {
             loaded.repeat_warm(name, WRITE_MEMORY, || loaded.produce_java())
@@ -69,7 +72,11 @@ pub(super) fn measure(loaded: &Loaded<'_>) {
 impl Loaded<'_> {
     /// One run of a producer, on a new topic.
     pub(super) fn produce(&self, count: u64, options: &str) -> anyhow::Result<Figures> {
-        self.on_topic(PARTITIONS, |topic| {
+        self.produce_with("", count, options)
+    }
+
+    fn produce_with(&self, topic_options: &str, count: u64, options: &str) -> anyhow::Result<Figures> {
+        self.on_topic_with(PARTITIONS, topic_options, |topic| {
             let write = || self.write(topic, count, options);
             self.measured(write, |result, cost| {
                 let bytes = number(result, "records") * number(result, "recordBytes");
