@@ -125,7 +125,7 @@ fn a_look_up_that_misleads_a_consumer_is_found() {
 /// The search finds each planted bug in at least one scenario at the default depth, as a violation of the expected
 /// property.
 #[test]
-#[ignore = "takes over a minute"]
+#[ignore = "takes over a minute, so `.ci/run release logic` runs it"]
 fn every_planted_bug_is_found() {
     for (bug, promises) in [
         (Bug::IgnoreMaximalIsr, ["ACK"].as_slice()),
