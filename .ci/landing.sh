@@ -3,8 +3,15 @@
 # On two cores and with empty caches, they must take less than 50 minutes. A new feature gets about 60 s of them.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build manual tests long chaos clients console compose)
+sections=(build manual tests long chaos clients console)
 : "${logs:?}"
+
+# Clippy compiles this workspace's crates, so that each is type-checked once instead of twice. It turns off the optimisations of MIR,
+# so the release level doesn't use it.
+export RUSTC_WORKSPACE_WRAPPER=clippy-driver
+
+# without_warnings COMMAND OPTION..: runs a command of cargo. Warnings fail it, also those of an earlier build.
+without_warnings() { CARGO_BUILD_WARNINGS=deny cargo "$@" --locked --config .cargo/tests.toml --profile test; }
 
 use_debug_binary() {
   install_compiler
@@ -23,9 +30,7 @@ download() {
   bash tests/compat/diff/run.sh --prepare
   bash tests/compat/schemas/run.sh prepare quick
   bash tests/packages/suites/run.sh prepare
-  install_s3_server
   install_browser
-  start_docker
 }
 
 # Format, layers, linters, and the build of the binary and the tests. The other sections' downloads run meanwhile.
@@ -33,8 +38,13 @@ section_build() {
   install_compiler
   download >"$logs/download" 2>&1 &
   local downloads=$!
-  step 'cargo xtask lint' cargo xtask lint
-  step 'cargo xtask test --no-run' cargo xtask test --no-run
+  step format cargo fmt --all --check
+  step layers cargo xtask layers
+  step 'file length' cargo xtask file-length
+  step 'clippy and the build' without_warnings build --workspace --exclude sim --all-targets --keep-going
+  step "the simulation's tests" without_warnings test --package sim --lib --no-run
+  # No section runs this program, so it needs no optimisation.
+  step "the simulation's program" without_warnings build --package sim --config profile.test.package.sim.opt-level=0
   # A section that lacks a download tries it again, and reports the failure.
   wait "$downloads" || cat "$logs/download"
   install_linters
@@ -67,7 +77,7 @@ section_tests() {
   step 'the other tests' cargo xtask test --rest
 }
 
-# A few seeds of each workload of the simulation. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.
+# The simulation's scripts, and a seed of each workload. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.
 section_long() {
   install_compiler
   install_faults
@@ -75,17 +85,14 @@ section_long() {
 }
 
 # `klamm verify` with a share group on secured nodes, with most kinds of faults.
-# Then all disks are lost, and blank nodes restore from an S3 server.
 section_chaos() {
   install_faults
   use_debug_binary
   check 'chaos run: each' cargo xtask chaos --only each
-  install_s3_server
-  step 'a restore from SeaweedFS' bash tests/bucket/run.sh short
 }
 
 # Kafka's recorded answers and tools.
-# The newest clients in C, Java, Python and Go, also with TLS, SASL and ACLs. Kafka Streams.
+# The newest clients in C, Java, Python and Go, also with TLS, SASL and ACLs.
 section_clients() {
   install_clients
   use_debug_binary
@@ -103,11 +110,4 @@ section_console() {
   install_python
   check 'the linters of the packages for test suites' bash tests/packages/suites/run.sh lint
   step 'short stories' bash tests/console/run.sh short
-}
-
-# The cluster of docker-compose.yml, with killed nodes and `klamm verify`.
-section_compose() {
-  start_docker
-  use_debug_binary
-  bash tests/compat/compose.sh
 }

@@ -26,7 +26,7 @@ for part in "$@"; do
     java) for version in "$CLIENTS_VERSION" "${share_versions[@]}" "${old_versions[@]}"; do step jars clients "$version"; done ;;
     log-dirs | overtaking) step jars clients "$CLIENTS_VERSION" ;;
     streams) for version in "$TOOLS_VERSION" "${old_versions[@]}"; do step jars streams "$version" streams; done ;;&
-    streams) [ -n "${QUICK:-}" ] || step jars streams "${share_versions[0]}" streams ;;&
+    streams) step jars streams "${share_versions[0]}" streams ;;&
     side-by-side) [ -n "${QUICK:-}" ] || step jars streams "$TOOLS_VERSION" streams ;;&
     connect) step jars connect "$TOOLS_VERSION" connect ;;&
     security)

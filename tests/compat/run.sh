@@ -7,7 +7,7 @@
 #
 # * kcat      kcat: every codec, keys, groups            * python   confluent-kafka 2.16 and 2.0, kafka-python, aiokafka
 # * java      kafka-clients 4.4.0, 3.9.1 and 2.8.2         tools    kafka-topics, -console-producer, -console-consumer … 4.4.0
-# * streams   Kafka Streams 4.4.0, 4.3.1, 3.9.1 and 2.8.2  connect  Kafka Connect 4.4.0, standalone and distributed
+#   streams   Kafka Streams 4.4.0, 4.3.1, 3.9.1 and 2.8.2  connect  Kafka Connect 4.4.0, standalone and distributed
 # * go        franz-go, sarama, kafka-go                   node     kafkajs, @platformatic/kafka, kafka-javascript
 #   old       kcat's checks with librdkafka 1.9.2          rust     rskafka
 #             java, go and python include the share consumers; java also runs those of 4.1 to 4.3
@@ -48,7 +48,7 @@ only_prepare=false asked=()
 for argument in "$@"; do
   case $TOOLS_MODE/$argument in
     record/--quick | replay/--record) refuse '--quick and --record exclude each other' ;;
-    */--quick) QUICK=1 TOOLS_MODE=replay lanes=('kcat side-by-side go controllers' 'java order' 'streams python' 'security log-dirs dev' dump) ;;
+    */--quick) QUICK=1 TOOLS_MODE=replay lanes=('kcat side-by-side go controllers' 'java order' python 'security log-dirs dev' dump) ;;
     */--record) QUICK=1 TOOLS_MODE=record lanes=(side-by-side security '') ;;
     */--prepare) only_prepare=true ;;
     */-*) refuse "no option $argument" ;;

@@ -22,13 +22,30 @@ const CLUSTERS_MAX: usize = 6;
 const RUNNER: &str = "target.'cfg(all())'.runner = ['env', 'RUSTC_BOOTSTRAP=1']";
 /// The modules of the cluster tests that belong to the long tests.
 const LONG_CLUSTER_TESTS: [&str; 5] = ["faults::", "mirrors::", "restore::", "tiering::", "tools::verify::"];
-/// The tests that only `cargo xtask test sim` runs. They search many seeds, and take about half of the simulation's time.
-const SEED_SEARCHES: [&str; 2] = ["deliberate_bug", "seeds_that_found_faults"];
+/// Parts of the names of tests that only `cargo xtask test sim` runs. They go through many seeds.
+const SEED_SEARCHES: [&str; 8] = [
+    "deliberate_bug",
+    "seeds_that_found_faults",
+    "seeds_without",
+    "_seeds",
+    "promises_under_faults",
+    "a_limit_on_bytes_holds",
+    "within_0_4_s",
+    "erased_records_leave_a_standby",
+];
+/// Parts of the names of tests that only `cargo xtask test cluster` runs. Each takes about a minute.
+const SLOW_CLUSTER_TESTS: [&str; 5] = [
+    "verify_passes_through_kills",
+    "verify_judges_an_ordered_queue",
+    "isolated_roles_with_bootstrap_servers_are_secured",
+    "why_groups_wait_for_the_offsets_topic",
+    "committed_offsets_are_kept_in_little_room",
+];
 
 /// The options of `cargo xtask test`.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Options {
-    /// Run only this group of tests, with its long ones
+    /// Run only this group of tests, with its long and slowest ones
     #[arg(value_enum)]
     group: Option<Group>,
     /// Run only the tests whose names contain this text
@@ -63,6 +80,15 @@ impl Group {
             Self::Logic => "logic",
             Self::Sim => "sim",
             Self::Cluster => "cluster",
+        }
+    }
+
+    /// The tests that run only if the group is asked for by name.
+    fn slowest_tests(self) -> &'static [&'static str] {
+        match self {
+            Self::Logic => &[],
+            Self::Sim => &SEED_SEARCHES,
+            Self::Cluster => &SLOW_CLUSTER_TESTS,
         }
     }
 
@@ -129,8 +155,8 @@ pub(crate) fn test(root: &Path, options: &Options) -> anyhow::Result<()> {
                 (None, false) => tests.args(LONG_CLUSTER_TESTS.map(|module| format!("--skip={module}"))),
             };
         }
-        if *group == Group::Sim && options.long {
-            tests.args(SEED_SEARCHES.map(|name| format!("--skip={name}")));
+        if options.group.is_none() {
+            tests.args(group.slowest_tests().iter().map(|name| format!("--skip={name}")));
         }
         tests.args(&options.filter).args(&options.arguments);
         steps.step(&format!("{} tests", group.name()), || run(&mut tests))

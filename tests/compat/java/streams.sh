@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Kafka Streams of three releases: the current one, the last one before 4.0, and 2.8. Then the current one with exactly_once_v2, and
 # kafka-streams-application-reset. Then group.protocol=streams, also with the release before.
-# With QUICK, only the current one. Needs BOOTSTRAP and WORK.
+# Needs BOOTSTRAP and WORK.
 set -uo pipefail
 . "$(dirname "$0")/../check.sh"
 . "$(dirname "$0")/jars.sh"
@@ -69,8 +69,6 @@ done
 further once Streams "$TOOLS_VERSION" exactly_once_v2
 check 'kafka-streams-application-reset' reset
 further protocol-once StreamsProtocol "$TOOLS_VERSION" exactly_once_v2
-if [ -z "${QUICK:-}" ]; then
-  check "kafka-streams ${share_versions[0]}: the application compiles" build "${share_versions[0]}"
-  further protocol StreamsProtocol "${share_versions[0]}" at_least_once
-fi
+check "kafka-streams ${share_versions[0]}: the application compiles" build "${share_versions[0]}"
+further protocol StreamsProtocol "${share_versions[0]}" at_least_once
 finish_part

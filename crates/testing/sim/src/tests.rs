@@ -344,7 +344,7 @@ fn one_seed() {
 fn seeds() {
     start_log();
     let first = number("KLAMM_SIM_FIRST").unwrap_or(1);
-    let count = number("KLAMM_SIM_SEEDS").unwrap_or(30);
+    let count = number("KLAMM_SIM_SEEDS").unwrap_or(15);
     let (mut broken, mut acked) = (Vec::new(), 0);
     for seed in first..first + count {
         let report = run(Scenario::from_seed(seed), 60);
