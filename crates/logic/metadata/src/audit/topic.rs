@@ -37,9 +37,10 @@ const RETENTION: [Retention; 2] = [
         default: 90 * DAY_MS,
         least: DAY_MS,
     },
+    // With a limit, any client that may change something could push the older records out with a flood of changes.
     Retention {
         key: "retention.bytes",
-        default: 1 << 30,
+        default: -1,
         least: 64 << 20,
     },
 ];

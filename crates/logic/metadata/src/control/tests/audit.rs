@@ -237,6 +237,22 @@ fn no_rescue_replaces_the_topic() {
 }
 
 #[test]
+fn by_default_only_their_age_removes_records() {
+    let mut cluster = audited();
+    cluster.set_config(
+        ConfigResourceType::Topic,
+        AUDIT_TOPIC,
+        "retention.bytes",
+        Some("67108864"),
+    );
+    cluster.set_config(ConfigResourceType::Topic, AUDIT_TOPIC, "retention.bytes", None);
+    for image in [&audited().image, &cluster.image] {
+        let limit = image.topic_config(&AUDIT_TOPIC.into()).get("retention.bytes");
+        assert_eq!(limit.map(String::as_str), Some("-1"));
+    }
+}
+
+#[test]
 fn no_setting_lets_the_topic_forget_the_last_day() {
     for (key, value, is_allowed) in [
         ("retention.ms", Some("86399999"), false),
