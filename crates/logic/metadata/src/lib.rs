@@ -41,8 +41,9 @@ pub use damaged_copies::{DamagedCopies, PartitionDamage};
 pub use delta::ImageDelta;
 pub use image::{
     BalancerMove, BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, CredentialIdentity,
-    ERASED_KEYS_MAX, EntityName, ErasureReach, Erasures, FormerMember, IP, KeyHasher, LeaderRecovery, MetadataImage,
-    Mirroring, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage, USER, security_protocol_code,
+    ERASED_KEYS_MAX, EntityName, ErasureReach, Erasures, FormerMember, IP, KeyHasher, LETTERS_PLACE, LeaderRecovery,
+    MetadataImage, Mirroring, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage, USER,
+    security_protocol_code,
 };
 pub use inter_broker::inter_broker_feature;
 pub use log_fate::{LogFate, StoredLog, fate_of, fate_of_kept, was_copied};

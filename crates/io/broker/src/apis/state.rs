@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 use config::{MemoryConfig, MemoryShare, NetworkConfig};
 use logging::RepeatedWarnings;
 
+use crate::apis::own_calls::letter_search::LetterSearches;
 use crate::apis::records::check_threads::CheckThreads;
 use crate::apis::records::fetch_session_cache::FetchSessionCache;
 use crate::apis::records::producer_ids::ProducerIdAllocator;
@@ -25,6 +26,7 @@ pub struct ApiState {
     pub(super) creation_warnings: RepeatedWarnings,
     pub(super) join_warnings: RepeatedWarnings,
     pub(super) metadata: MetadataCache,
+    pub(super) letter_searches: LetterSearches,
     /// The id of the next client connection.
     pub(crate) next_connection: AtomicU64,
 }
@@ -46,6 +48,7 @@ impl ApiState {
             creation_warnings: RepeatedWarnings::default(),
             join_warnings: RepeatedWarnings::default(),
             metadata: MetadataCache::default(),
+            letter_searches: LetterSearches::default(),
             next_connection: AtomicU64::new(0),
         }
     }

@@ -23,6 +23,8 @@ use crate::record::{ReplayError, uuid_bytes, uuid_from};
 
 /// The most keys of one request. Its record then fits into a Raft entry.
 pub const ERASED_KEYS_MAX: usize = 50_000;
+/// The place of dead letters in the status of an erasure. It doesn't keep a request from being settled.
+pub const LETTERS_PLACE: &str = "dead letters";
 pub(crate) const DIGEST_BYTES: usize = 16;
 
 /// Turns keys into the digests of one cluster.

@@ -41,7 +41,7 @@ pub use broker::{BrokerListener, BrokerRegistration, security_protocol_code};
 pub use configs::{ConfigMap, ConfigResource};
 pub(crate) use effective::MIN_INSYNC_REPLICAS;
 pub(crate) use erasures::DIGEST_BYTES;
-pub use erasures::{ERASED_KEYS_MAX, ErasureReach, Erasures, KeyHasher};
+pub use erasures::{ERASED_KEYS_MAX, ErasureReach, Erasures, KeyHasher, LETTERS_PLACE};
 pub use former_members::FormerMember;
 pub(crate) use lineage::topic_ids;
 pub use metadata_image::MetadataImage;

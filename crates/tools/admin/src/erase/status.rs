@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
+use metadata::LETTERS_PLACE;
 use metadata::proto::erase_call::Call;
 use metadata::proto::{Erasure, ErasureChange, ErasureDescription, ErasureState};
 use serde::Serialize;
@@ -15,10 +16,11 @@ use wire::OwnCall as _;
 use super::calls::{ask_any, call_about, describe, reply_in};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
-use crate::groups::share_offsets;
 use crate::words::utc_text;
 
 const WHAT: &str = "checking the erasure";
+/// Brokers report the same topics. A detail is left out if it is among this many of the last ones.
+const REPEATS_WITHIN: usize = 100;
 const OLD_POINTS: &str = "old restore points";
 
 /// What is known about one place.
@@ -85,10 +87,15 @@ impl Places {
             until_ms: None,
             details: Vec::new(),
         });
-        if !detail.is_empty() && place.details.last() != Some(&detail) {
+        if !detail.is_empty() && !(place.details.iter().rev().take(REPEATS_WITHIN)).any(|it| *it == detail) {
             place.details.push(detail);
         }
         place
+    }
+
+    fn are_erased_but_for_letters(&self) -> bool {
+        let mut own = self.0.keys().filter(|(name, _)| name != LETTERS_PLACE);
+        own.all(|(_, state)| *state == PlaceState::Erased)
     }
 
     fn are_erased(&self) -> bool {
@@ -109,10 +116,9 @@ async fn describe_topic(brokers: &mut Brokers, topic: &str) -> Result<ErasureDes
 pub async fn erasure_status(brokers: &mut Brokers, topic: &str) -> Result<ErasureStatus> {
     brokers.refresh(Some(&[])).await?;
     let (mut description, mut places) = (describe_topic(brokers, topic).await?, Places::default());
-    let mut follow_ups = BTreeSet::new();
     if let Some(mut newest) = description.requests.last().cloned() {
         check_brokers(brokers, topic, &description.brokers, newest.id, &mut places).await;
-        if places.are_erased() && newest.settled_ms == 0 {
+        if places.are_erased_but_for_letters() && newest.settled_ms == 0 {
             match change(brokers, topic, newest.id, false).await {
                 Err(error) if is_refused_with(&error, ErrorCode::TopicAuthorizationFailed) => {}
                 changed => changed?,
@@ -122,28 +128,9 @@ pub async fn erasure_status(brokers: &mut Brokers, topic: &str) -> Result<Erasur
             newest = description.requests.last().cloned().unwrap_or(newest);
         }
         check_old_points(&description, &newest, &mut places);
-        for copy in &description.letters {
-            let offsets = match copy.group.is_empty() {
-                true => None,
-                false => share_offsets(brokers, &copy.group).await.ok(),
-            };
-            // A deleted topic has no offsets any more, and neither has a deleted group.
-            let offsets = offsets.filter(|offsets| !offsets.is_empty() && description.kept_topics == 0);
-            if offsets.is_some_and(|offsets| offsets.keys().all(|(name, _)| name != topic)) {
-                continue;
-            }
-            if copy.is_requested {
-                follow_ups.insert(copy.topic.clone());
-            } else if copy.group.is_empty() {
-                let detail = "a share group that you may not describe copies records into dead letters";
-                places.add("dead letters", PlaceState::Unchecked, detail.to_owned());
-            } else {
-                let detail = format!(
-                    "group {} copies records to {}: erase the keys there",
-                    copy.group, copy.topic
-                );
-                places.add("dead letters", PlaceState::Unchecked, detail);
-            }
+        if description.has_hidden_letters {
+            let detail = "the keys are still being erased in a topic that you may not describe";
+            places.add(LETTERS_PLACE, PlaceState::Unchecked, detail.to_owned());
         }
     }
     Ok(ErasureStatus {
@@ -154,7 +141,7 @@ pub async fn erasure_status(brokers: &mut Brokers, topic: &str) -> Result<Erasur
         is_erased: places.are_erased() && !description.requests.is_empty(),
         places: places.0.into_values().collect(),
         notes: notes(&description),
-        follow_ups,
+        follow_ups: description.letter_topics.into_iter().collect(),
     })
 }
 

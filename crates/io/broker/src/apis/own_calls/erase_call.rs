@@ -1,6 +1,7 @@
 //! The calls of `klamm erase`, in a tagged field of DescribeCluster. Keys arrive in clear text. Only tombstones store them.
 
 use std::collections::{BTreeSet, HashMap};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,19 +12,21 @@ use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::erase_call::Call;
-use metadata::proto::{AuditKind, AuditRecord, KeyCount, LetterCopy, Message};
+use metadata::proto::{AuditKind, AuditRecord, KeyCount, Message};
 use metadata::proto::{EraseCall, EraseReply, Erasure, ErasureDescription, ErasurePlace, ErasureState};
 use metadata::record::uuid_bytes;
-use metadata::{ConfigResource, ERASED_KEYS_MAX, MetadataImage};
-use partition::{Acks, IsolationLevel};
-use records::{Batch, BatchBuilder, BatchError, Decoders, NewRecord, Tail, batches};
-use replicas::{KafkaError, Partition, ReadRequest, awaits_download};
-use tokio::time::{Instant, sleep, timeout};
+use metadata::{ERASED_KEYS_MAX, MetadataImage};
+use partition::Acks;
+use records::{Batch, BatchBuilder, BatchError, NewRecord, Record};
+use replicas::{KafkaError, Partition};
+use tokio::time::{Instant, timeout};
 use types::{ErrorCode, LogPosition, Offset, PartitionIndex, TopicName};
 use wire::OwnCall as _;
 use wire::messages::DescribeClusterResponse;
 
 use super::kept_call::current_image;
+use super::letter_search::ErasedTopic;
+use super::record_scan::{Visitor, scan};
 use crate::apis::access::{RequestAccess, denied};
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, mismatched};
 use crate::clients::ClientConnection;
@@ -33,8 +36,6 @@ use crate::context::BrokerContext;
 const CALL_BYTES_MAX: usize = 5 << 20;
 /// A count answers after this time, and the client asks for the rest.
 const COUNT_TIME: Duration = Duration::from_secs(1);
-const READ_BYTES: usize = 1 << 20;
-const DOWNLOAD_PAUSE: Duration = Duration::from_millis(20);
 /// The longest wait for the commit of tombstones, or for a listing of the bucket.
 const WAIT: Duration = Duration::from_secs(5);
 
@@ -81,9 +82,15 @@ async fn answer(
         // So no tombstone is written for a request that the controller would refuse.
         check_erasable(&image, name, asked.keys.len()).map_err(|error| ApiError::new(error.code, error.message))?;
     }
+    let erased = ErasedTopic {
+        broker,
+        access,
+        image: &image,
+        name,
+    };
     let request = match call {
         Call::Describe(_) => {
-            reply.description = Some(describe(broker, access, &image, name).await);
+            erased.add_follow_ups(reply.description.insert(describe(broker, access, &image, name).await));
             return Ok(reply);
         }
         Call::CountFrom(from) => {
@@ -106,6 +113,7 @@ async fn answer(
             reply.id = image.erasures().requests_for(name).next_back().map_or(0, |it| it.id);
             reply.places = broker.replicas.erasure_places(&broker.reader, &image, name).await;
             reply.places.extend(kept_objects(&image, name));
+            reply.places.extend(erased.letter_places().await);
             return Ok(reply);
         }
         Call::Store(mut request) => {
@@ -159,27 +167,18 @@ struct Counter {
     /// The position of each key in the call.
     keys: HashMap<Bytes, u32>,
     skips_tombstones: bool,
-    decoders: Decoders,
-    next: Offset,
     records: u64,
     found: BTreeSet<u32>,
 }
 
-impl Counter {
-    fn add(&mut self, slices: &[Bytes]) -> Result<(), BatchError> {
-        for batch in slices.iter().flat_map(|slice| batches(slice, Tail::Whole)) {
-            let batch = batch?;
-            for record in batch.stream(&self.decoders).filter(|_| !batch.header.is_control()) {
-                let record = record?;
-                let counts = record.offset >= self.next && (record.value.is_some() || !self.skips_tombstones);
-                if let Some(index) = record.key.and_then(|key| self.keys.get(&key)).filter(|_| counts) {
-                    self.records += 1;
-                    self.found.insert(*index);
-                }
-            }
-            self.next = self.next.max(batch.header.next_offset());
+impl Visitor for Counter {
+    fn visit(&mut self, record: Record) -> ControlFlow<()> {
+        let counts = record.value.is_some() || !self.skips_tombstones;
+        if let Some(index) = record.key.and_then(|key| self.keys.get(&key)).filter(|_| counts) {
+            self.records += 1;
+            self.found.insert(*index);
         }
-        Ok(())
+        ControlFlow::Continue(())
     }
 }
 
@@ -189,47 +188,19 @@ async fn count(
     keys: &[Bytes],
     from: Offset,
 ) -> Result<KeyCount, ApiError> {
-    let (began, end) = (Instant::now(), partition.read_view().high_watermark);
     partition.leader_epoch().ok_or_else(not_leader)?;
-    let mut counter = Counter {
+    let counter = Counter {
         keys: keys.iter().cloned().zip(0..).collect(),
         skips_tombstones: partition.settings().compacted,
-        decoders: partition.decoders().clone(),
-        next: from,
         records: 0,
         found: BTreeSet::new(),
     };
-    while began.elapsed() < COUNT_TIME {
-        counter.next = counter.next.max(partition.read_view().log_start_offset);
-        if counter.next >= end {
-            break;
-        }
-        let request = ReadRequest {
-            from: counter.next,
-            max_bytes: READ_BYTES,
-            min_one: true,
-            leader_epoch: None,
-            last_fetched_epoch: None,
-            from_follower: false,
-            isolation: IsolationLevel::ReadUncommitted,
-        };
-        let read = broker.reader.read(partition, &request).await;
-        let read = read.map_err(|error| failed(&error))?;
-        if awaits_download(&read) {
-            sleep(DOWNLOAD_PAUSE).await;
-        } else if read.records.is_empty() {
-            counter.next = end;
-        } else {
-            let job = move || counter.add(&read.records).map(|()| counter);
-            let counted = broker.replicas.pool().run(job).await.ok_or_else(not_leader)?;
-            counter = counted.map_err(|error| unreadable(&error))?;
-        }
-    }
+    let scan = scan(broker, partition, from, Instant::now() + COUNT_TIME, counter).await?;
     Ok(KeyCount {
-        records: counter.records,
-        found: counter.found.into_iter().collect(),
-        next_offset: counter.next.0,
-        end_offset: end.0,
+        records: scan.visitor.records,
+        found: scan.visitor.found.into_iter().collect(),
+        next_offset: scan.next.0,
+        end_offset: scan.end.0,
     })
 }
 
@@ -306,7 +277,6 @@ async fn describe(
         key_count: erasures.requests_for(name).map(|it| it.keys().len() as u64).sum(),
         brokers: image.brokers().map(|broker| broker.id.0).collect(),
         now_ms: broker.shared.clock.now().0,
-        letters: letter_copies(access, image, name),
         ..ErasureDescription::default()
     };
     if let Some(tier) = &broker.tier {
@@ -322,39 +292,11 @@ async fn describe(
     description
 }
 
-fn letter_copies(access: &RequestAccess<'_>, image: &MetadataImage, name: &str) -> Vec<LetterCopy> {
-    let erasures = image.erasures();
-    let copies = image.configs().filter_map(|(resource, configs)| {
-        let ConfigResource::Group(group) = resource else {
-            return None;
-        };
-        let copies = configs.get("errors.deadletterqueue.copy.record.enable")?;
-        let topic = configs.get("errors.deadletterqueue.topic.name")?;
-        if !copies.trim().eq_ignore_ascii_case("true") || topic == name || image.topic(topic).is_none() {
-            return None;
-        }
-        let is_requested = erasures.requests_for(name).all(|request| {
-            let is_later = |other: &Erasure| other.topic == *topic && other.id > request.id;
-            request.keys().all(|digest| erasures.with_key(digest).any(is_later))
-        });
-        let is_visible = access.may_see(Operation::Describe, Resource::group(group));
-        Some(if is_visible {
-            LetterCopy {
-                group: group.clone(),
-                topic: topic.clone(),
-                is_requested,
-            }
-        } else {
-            LetterCopy::default()
-        })
-    });
-    copies.collect()
-}
-
 #[cfg(test)]
 mod tests {
     use metadata::proto::{ClusterLevel, EraseRequest, ErasureChange, ErasureScope};
     use replicas::testing::topic_id_of;
+    use tokio::time::sleep;
 
     use super::*;
     use crate::apis::fixture::LoneBroker;
@@ -436,6 +378,32 @@ mod tests {
             let list = reply.description.unwrap();
             assert_eq!((list.topics.len(), list.has_hidden_topics), expected);
             lone.allow(Operation::Describe, Resource::topic("a")).await;
+        }
+    }
+
+    #[tokio::test]
+    async fn the_owner_of_a_dead_letter_topic_cannot_test_the_keys_of_its_source() {
+        let lone = LoneBroker::secured(&["a", "dlq.b"]).await;
+        lone.replay(ClusterLevel { level: 6 }.into()).await;
+        for (id, topic) in [(1, "a"), (2, "dlq.b")] {
+            let request = Erasure {
+                id,
+                topic: topic.to_owned(),
+                digests: vec![7; 16].into(),
+                ..Erasure::default()
+            };
+            lone.replay(request.into()).await;
+        }
+        for (operation, topic, named, is_hidden) in [
+            (Operation::Describe, "a", 0, true),
+            (Operation::Describe, "dlq.b", 1, false),
+            (Operation::Delete, "dlq.b", 0, false),
+            (Operation::Delete, "a", 1, false),
+        ] {
+            lone.allow(operation, Resource::topic(topic)).await;
+            let found = ask(&lone, &Call::Describe(true), &[]).await.description.unwrap();
+            let found = (found.letter_topics.len(), found.has_hidden_letters);
+            assert_eq!(found, (named, is_hidden), "{operation:?} on {topic}");
         }
     }
 

@@ -218,18 +218,23 @@ fn the_status_names_dead_letters_until_they_are_erased_too() {
     let names_letters = |topic: &str| {
         let status = site.spawn(&format!("erase --status {topic}")).output();
         assert!(status.contains("journal"), "{status}");
-        status.contains("group workers copies records to dlq.jobs")
+        status.contains("dlq.jobs has copies")
     };
     site.run("erase others ann --yes --no-wait");
     site.run("erase jobs ann --yes --no-wait");
     assert!(names_letters("jobs") && !names_letters("others"));
-    // The group loses its offsets, but not its letters.
+    // The group loses its offsets and its settings, but not its letters.
     site.run("topic delete jobs");
     site.run("group delete workers");
-    site.run(&format!("config alter group workers {settings}"));
+    site.run("config alter group workers -c errors.deadletterqueue.copy.record.enable=false");
+    site.run("topic alter dlq.jobs -c errors.deadletterqueue.group.enable=false");
+    assert!(names_letters("jobs"));
     site.run("erase dlq.jobs bob --yes --no-wait");
     assert!(names_letters("jobs"));
     site.run("erase dlq.jobs ann --yes --no-wait");
     assert!(!names_letters("jobs"));
     site.comes_to_say("erase --status jobs", "Topic dlq.jobs: 2 request(s)");
+    site.run("erase others bob --yes --no-wait");
+    site.run("topic delete dlq.jobs");
+    site.comes_to_say("erase --status others", "dlq.jobs is deleted, but kept");
 }
