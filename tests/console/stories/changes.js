@@ -31,7 +31,7 @@ async function lifeOfTopic(stage, topic, javaScriptEnabled) {
   if (!javaScriptEnabled) await press("Preview");
   await see(dialog, "Writes a value of 7 bytes");
   await press("Produce");
-  await page.getByRole("status").waitFor();
+  await page.waitForURL((url) => url.searchParams.has("record"));
   assert.equal(await cluster.run(`consume ${topic} --last 5 --key`), "greeting\tgrüezi\n");
 
   await page.goto(`/topic?name=${topic}`);
