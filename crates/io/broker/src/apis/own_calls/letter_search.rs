@@ -88,7 +88,11 @@ impl ErasedTopic<'_> {
             places.push(match self.search_topic(topic, deadline).await {
                 Finding::NoLetter => continue,
                 Finding::Unfinished => place(ErasureState::Pending, format!("searching {name}")),
-                Finding::Unreadable(why) => place(ErasureState::Unchecked, format!("{name} can't be read: {why}")),
+                Finding::Unreadable(why) if self.is_visible(topic.name.as_str()) => {
+                    place(ErasureState::Unchecked, format!("{name} can't be read: {why}"))
+                }
+                // The reason may have a path with the topic's name.
+                Finding::Unreadable(_) => place(ErasureState::Unchecked, format!("{name} can't be read")),
                 Finding::Letter => {
                     let detail = format!("{name} has copies of this topic's records: erase the keys there");
                     place(ErasureState::Unchecked, detail)
